@@ -137,7 +137,7 @@ impl State {
             }
         }
         let mut alerts = 0;
-        for ((va, license), pool) in &self.pools {
+        for ((va, license), pool) in self.pools.iter() {
             let what = |total| format!("pool of license {license} in virtual account {va}: {total}");
             let (counted, over_used) = used.remove(&(*va, *license)).unwrap_or_default();
             differs(found, what("over-used"), pool.over_used, over_used);
@@ -179,7 +179,7 @@ impl State {
             let same = noted.counts() == UsageDay::of(pool, noted.day).counts();
             differs(found, what, same && noted.lowest <= noted.balance() && noted.peak >= noted.in_use, true);
         }
-        for ((va, license), history) in &self.usage {
+        for ((va, license), history) in self.usage.iter() {
             let owner = self.virtual_account(*va).map(|va| va.account);
             let days: Vec<u64> = history.days().map(|day| day.day).collect();
             // If a pool is deleted and created again on the same day, both have that day.
@@ -244,7 +244,7 @@ impl State {
     /// Revoked certificates must occur once, in full blocks, and belong to no instance.
     fn check_revoked(&self, found: &mut Vec<String>) {
         let mut serials = BTreeSet::new();
-        for (key, block) in &self.revoked {
+        for (key, block) in self.revoked.iter() {
             let sound = *key == (block.day, block.block) && (1..=REVOKED_BLOCK).contains(&block.revoked.len());
             if !sound || block.revoked.iter().any(|revoked| !serials.insert(revoked.serial)) {
                 found.push(format!("Block {} of day {} of the revoked certificates is not valid.", key.1, key.0));

@@ -20,16 +20,16 @@ use crate::state::{Index, State};
 
 impl State {
     pub fn users(&self) -> impl Iterator<Item = &User> + Send + '_ {
-        self.users.values().map(|u| &**u)
+        self.users.rows()
     }
 
     pub fn user(&self, name: &str) -> Option<&User> {
-        self.users.get(name).map(|u| &**u)
+        self.users.row(name)
     }
 
     /// The session with this id, if it has not ended by `now`.
     pub fn session(&self, id: &Digest32, now: Millis) -> Option<&Session> {
-        self.sessions.get(id).map(|s| &**s).filter(|s| s.live(now))
+        self.sessions.row(id).filter(|s| s.live(now))
     }
 
     /// The sessions of a user that have not ended by `now`.
@@ -40,20 +40,20 @@ impl State {
     }
 
     pub fn api_client(&self, id: &str) -> Option<&ApiClient> {
-        self.api_clients.get(id).map(|c| &**c)
+        self.api_clients.row(id)
     }
 
     /// The API clients of an account. `None`: those of the whole server.
     pub fn api_clients(&self, account: Option<AccountId>) -> impl Iterator<Item = &ApiClient> + Send + '_ {
-        self.api_clients.values().map(|c| &**c).filter(move |c| c.account == account)
+        self.api_clients.rows().filter(move |c| c.account == account)
     }
 
     pub fn admin_identity(&self, name: &str) -> Option<&AdminIdentity> {
-        self.admin_identities.get(name).map(|i| &**i)
+        self.admin_identities.row(name)
     }
 
     pub fn admin_identities(&self) -> impl Iterator<Item = &AdminIdentity> + Send + '_ {
-        self.admin_identities.values().map(|i| &**i)
+        self.admin_identities.rows()
     }
 }
 

@@ -16,11 +16,11 @@ use crate::state::{Index, State};
 
 impl State {
     pub fn accounts(&self) -> impl Iterator<Item = &Account> + Send + '_ {
-        self.accounts.values().map(|a| &**a)
+        self.accounts.rows()
     }
 
     pub fn account(&self, id: AccountId) -> Option<&Account> {
-        self.accounts.get(&id).map(|a| &**a)
+        self.accounts.row(&id)
     }
 
     pub fn account_by_name(&self, name: &str) -> Option<&Account> {
@@ -34,7 +34,7 @@ impl State {
     }
 
     pub fn virtual_account(&self, id: VirtualAccountId) -> Option<&VirtualAccount> {
-        self.virtual_accounts.get(&id).map(|v| &**v)
+        self.virtual_accounts.row(&id)
     }
 
     pub fn virtual_account_by_name(&self, account: AccountId, name: &str) -> Option<&VirtualAccount> {

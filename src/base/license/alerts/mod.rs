@@ -14,11 +14,11 @@ use crate::state::State;
 
 impl State {
     pub fn alerts(&self) -> impl Iterator<Item = &Alert> + Send + '_ {
-        self.alerts.values().map(|a| &**a)
+        self.alerts.rows()
     }
 
     pub fn alert(&self, key: &AlertKey) -> Option<&Alert> {
-        self.alerts.get(key).map(|a| &**a)
+        self.alerts.row(key)
     }
 
     /// Cleared alerts newer than `after`, oldest first.

@@ -78,11 +78,11 @@ pub enum Sent {
 
 impl State {
     pub fn receivers(&self) -> impl Iterator<Item = &Receiver> + Send + '_ {
-        self.receivers.values().map(|receiver| &**receiver)
+        self.receivers.rows()
     }
 
     pub fn receiver(&self, name: &str) -> Option<&Receiver> {
-        self.receivers.get(name).map(|receiver| &**receiver)
+        self.receivers.row(name)
     }
 
     /// The notices that wait for a receiver, oldest first.

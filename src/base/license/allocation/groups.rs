@@ -186,7 +186,7 @@ fn enrol<K: Ord + Clone>(index: &mut OrdMap<K, Vec<GroupId>>, key: K, group: Gro
 impl State {
     #[must_use]
     pub fn allocation_group(&self, id: GroupId) -> Option<&AllocationGroup> {
-        self.allocation_groups.get(&id).map(|group| &**group)
+        self.allocation_groups.row(&id)
     }
 
     /// The name ignores case.

@@ -12,10 +12,8 @@ pub use limits::{
 
 use crate::basics::{Millis, VendorId};
 use crate::secrets::Sealed;
-use crate::server::Settings;
 use crate::state::State;
 use serde::{Deserialize, Serialize};
-use std::sync::Arc;
 
 /// The names in the certificate for products: the common name, and all names and addresses of the server.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -150,9 +148,8 @@ impl State {
     /// a name in their URL then cannot connect.
     #[must_use]
     pub fn names_lost(&self, common_name: &str) -> Vec<String> {
-        let settings = Settings { host_common_name: common_name.to_owned(), ..self.settings().clone() };
         let Some(now) = self.server_names() else { return Vec::new() };
-        let kept = Self { settings: Arc::new(settings), ..self.clone() }.server_names().unwrap_or(now.clone());
+        let kept = self.server_names_with(common_name).unwrap_or(now.clone());
         let in_force = self.server_certificate.current.as_ref().map_or(now, |current| current.names.clone());
         in_force.hosts.into_iter().filter(|host| !kept.hosts.contains(host)).collect()
     }
@@ -161,10 +158,14 @@ impl State {
     /// is known yet.
     #[must_use]
     pub fn server_names(&self) -> Option<ServerNames> {
+        self.server_names_with(&self.settings.host_common_name)
+    }
+
+    fn server_names_with(&self, common_name: &str) -> Option<ServerNames> {
         let nodes = self.members().filter(|m| !m.witness && !m.is_retired());
         let mut hosts = self.settings.shared_hosts();
         hosts.extend(nodes.flat_map(|node| [node.public_address.clone(), node.name.clone()]));
-        let common_name = match self.settings.host_common_name.as_str() {
+        let common_name = match common_name {
             "" => hosts.first()?.clone(),
             name => name.to_owned(),
         };

@@ -123,7 +123,7 @@ impl DenialRecord {
 impl State {
     /// The denials and waits of the whole server, oldest first.
     pub fn denials(&self) -> impl DoubleEndedIterator<Item = &DenialRecord> {
-        self.denials.values().map(|record| &**record)
+        self.denials.rows()
     }
 
     /// Those of one pool, oldest first.
@@ -137,7 +137,7 @@ impl State {
     }
 
     fn denial(&self, number: u64) -> Option<&DenialRecord> {
-        self.denials.get(&number).map(|record| &**record)
+        self.denials.row(&number)
     }
 
     /// The records of what an instance is still asking for.

@@ -137,7 +137,7 @@ impl State {
 
     /// The same for the whole server.
     pub fn all_unmet_demands(&self) -> impl Iterator<Item = &UnmetDemand> {
-        self.unmet_demands.values().map(|demand| &**demand)
+        self.unmet_demands.rows()
     }
 
     /// Whether a pool has unmet demand that no allocation rule has caused.
@@ -173,7 +173,7 @@ impl State {
     /// The same for one pool.
     #[must_use]
     pub fn pool_totals(&self, pool: &Pool) -> Option<&DemandTotals> {
-        self.demand_totals.get(&(pool.va, pool.license)).map(|totals| &**totals)
+        self.demand_totals.row(&(pool.va, pool.license))
     }
 
     /// Oldest first. A license without a lease has only denials.

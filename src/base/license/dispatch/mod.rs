@@ -9,7 +9,6 @@ use crate::command::{Command, Request, RequestId, RequestRecord, Stamp};
 use crate::history::check_access;
 use crate::state::{Apply, Changes, Done, Outcome, RecordKey, State, TIME, UPKEEP};
 use crate::terms::Proofs;
-use std::sync::Arc;
 
 impl State {
     /// Carries out `request` at `stamp`, and adds the changed records to `changes`. It is deterministic: equal states
@@ -21,7 +20,6 @@ impl State {
         let before = self.meta.now;
         let now = before.max(stamp.at);
         let mut apply = Apply { before, ..Apply::new(self, changes, TIME, now) };
-        apply.changes.insert(RecordKey::Meta);
         apply.take_time(stamp);
         apply.actor = &request.actor;
         let outcome = apply.once(request);
@@ -290,17 +288,15 @@ impl<'a> Apply<'a> {
     /// Stores the outcome for a repeated request, and removes the oldest: those that are too old or too many.
     fn remember(&mut self, id: RequestId, outcome: &Outcome) {
         let record = RequestRecord { key: id.key, digest: id.digest, at: self.now, outcome: outcome.clone() };
-        self.state.requests.insert(id.key, Arc::new(record));
+        self.state.requests.put(record, self.changes);
         self.state.index.requests.insert((self.now, id.key));
-        self.changes.insert(RecordKey::Request(id.key));
         for _ in 0..FORGET_PER_APPLY {
             let Some(&(at, oldest)) = self.state.index.requests.get_min() else { break };
             if self.state.requests.len() <= MAX_REQUESTS && at.plus(REQUEST_MEMORY) > self.now {
                 break;
             }
             self.state.index.requests.remove(&(at, oldest));
-            self.state.requests.remove(&oldest);
-            self.changes.insert(RecordKey::Request(oldest));
+            self.state.requests.remove(&oldest, self.changes);
         }
     }
 }

@@ -8,7 +8,7 @@ use super::{
     MAX_EVENTS, MAX_OLD_AUDIT, MAX_OLD_EVENTS, MAX_SUBJECTS, NewEvent, Severity, Subject, Subjects, Topic,
 };
 use crate::basics::{AccountId, EventSeq, MAX_MESSAGE, MAX_NAME, Millis, VirtualAccountId, inputs};
-use crate::state::{Apply, Done, Outcome, RecordKey, Ring, State};
+use crate::state::{Apply, Done, Outcome, State};
 use std::sync::Arc;
 
 impl Apply<'_> {
@@ -47,12 +47,11 @@ impl Apply<'_> {
         if seq - first >= MAX_EVENTS {
             meta.first_event += 1;
             // The new event has the same place in the ring, and so in its record.
-            if let Some(old) = self.state.events.remove(&first).filter(|_| self.state.has_orders()) {
+            if let Some(old) = self.state.events.remove(&first, self.changes).filter(|_| self.state.has_orders()) {
                 self.keep_event(old);
             }
         }
-        self.state.events.insert(seq, Arc::new(event));
-        self.changes.insert(RecordKey::Events(Event::block(seq)));
+        self.state.events.put(event, self.changes);
     }
 
     /// Adds an entry to the audit log.
@@ -73,14 +72,13 @@ impl Apply<'_> {
             meta.first_audit = entry.seq;
         }
         if entry.seq - meta.first_audit >= MAX_AUDIT {
-            let old = self.state.audit.remove(&meta.first_audit);
+            let old = self.state.audit.remove(&meta.first_audit, self.changes);
             meta.first_audit += 1;
             if let Some(old) = old.filter(|_| self.state.has_orders()) {
                 self.keep_audit(old);
             }
         }
-        self.changes.insert(RecordKey::Audit(AuditEntry::block(entry.seq)));
-        self.state.audit.insert(entry.seq, Arc::new(entry));
+        self.state.audit.put(entry, self.changes);
     }
 
     /// Adds an informational event.
@@ -113,8 +111,7 @@ impl Apply<'_> {
         if topic == Topic::Traffic {
             return self.note_lost(&event, topic);
         }
-        self.state.old_events.insert(seq, event);
-        self.changes.insert(RecordKey::OldEvent(seq));
+        self.state.old_events.put(event, self.changes);
         let same = &mut self.state.index.old_events[topic as usize];
         same.insert(seq);
         if same.len() > MAX_OLD_EVENTS {
@@ -124,8 +121,7 @@ impl Apply<'_> {
 
     fn forget_oldest_event(&mut self, topic: Topic) {
         let oldest = self.state.index.old_events[topic as usize].remove_min();
-        let Some(event) = oldest.and_then(|seq| self.state.old_events.remove(&seq)) else { return };
-        self.changes.insert(RecordKey::OldEvent(event.seq));
+        let Some(event) = oldest.and_then(|seq| self.state.old_events.remove(&seq, self.changes)) else { return };
         self.note_lost(&event, topic);
     }
 
@@ -145,25 +141,17 @@ impl Apply<'_> {
             let exists =
                 || accounts.contains_key(&AccountId(place)) || virtual_accounts.contains_key(&VirtualAccountId(place));
             if gaps.get(&(place, topic)).map_or_else(|| place == 0 || exists(), |gap| gap.day < day) {
-                gaps.insert((place, topic), Arc::new(HistoryGap { place, topic, day }));
-                self.changes.insert(RecordKey::Gap(place, topic));
+                gaps.put(HistoryGap { place, topic, day }, self.changes);
             }
         }
     }
 
     /// Takes an audit entry that has left the ring.
     fn keep_audit(&mut self, entry: Arc<AuditEntry>) {
-        self.changes.insert(RecordKey::OldAudit(entry.seq));
-        self.state.old_audit.insert(entry.seq, entry);
+        self.state.old_audit.put(entry, self.changes);
         if self.state.old_audit.len() > MAX_OLD_AUDIT {
-            self.forget_oldest_audit();
+            self.state.old_audit.remove_first(self.changes);
         }
-    }
-
-    fn forget_oldest_audit(&mut self) {
-        let Some(&(seq, _)) = self.state.old_audit.get_min() else { return };
-        self.state.old_audit.remove(&seq);
-        self.changes.insert(RecordKey::OldAudit(seq));
     }
 
     /// Keeps the name of something that was just deleted, and the usage history of a virtual account.
@@ -173,11 +161,10 @@ impl Apply<'_> {
             return;
         }
         for topic in Topic::EVENTS.into_iter().chain([Topic::Usage]) {
-            self.changes.extend(self.state.gaps.remove(&(id, topic)).map(|_| RecordKey::Gap(id, topic)));
+            self.state.gaps.remove(&(id, topic), self.changes);
         }
-        self.state.deleted.insert(id, Arc::new(Deleted { id, at: self.now, name: name.to_owned(), was }));
+        self.state.deleted.put(Deleted { id, at: self.now, name: name.to_owned(), was }, self.changes);
         self.state.index.deleted.insert((self.now, id));
-        self.changes.insert(RecordKey::Deleted(id));
         if self.state.deleted.len() > MAX_DELETED {
             self.forget_oldest_deleted();
         }
@@ -185,8 +172,7 @@ impl Apply<'_> {
 
     fn forget_oldest_deleted(&mut self) {
         let oldest = self.state.index.deleted.remove_min();
-        let Some(deleted) = oldest.and_then(|(_, id)| self.state.deleted.remove(&id)) else { return };
-        self.changes.insert(RecordKey::Deleted(deleted.id));
+        let Some(deleted) = oldest.and_then(|(_, id)| self.state.deleted.remove(&id, self.changes)) else { return };
         if let DeletedKind::VirtualAccount { account } = deleted.was
             && self.forget_usage(VirtualAccountId(deleted.id))
         {
@@ -198,8 +184,7 @@ impl Apply<'_> {
     fn forget_usage(&mut self, va: VirtualAccountId) -> bool {
         let licenses = self.state.licenses_with_usage(va);
         for license in &licenses {
-            self.state.usage.remove(&(va, *license));
-            self.changes.insert(RecordKey::Usage(va, *license));
+            self.state.usage.remove(&(va, *license), self.changes);
         }
         !licenses.is_empty()
     }
@@ -221,7 +206,7 @@ impl Apply<'_> {
                 self.forget_oldest_event(event.topic());
             }
             if self.state.old_audit.get_min().is_some_and(|(_, entry)| due(is_old(entry.at))) {
-                self.forget_oldest_audit();
+                self.state.old_audit.remove_first(self.changes);
             }
             if self.state.index.deleted.get_min().is_some_and(|(at, _)| due(is_old(*at))) {
                 self.forget_oldest_deleted();
@@ -234,9 +219,8 @@ impl Apply<'_> {
             }
             // Ids from before the oldest kept restore are not readmitted anyway.
             let first_lost = self.state.meta.lost_ids.first().map_or(0, |(after, _)| *after);
-            if let Some(&(former, _)) = self.state.readmitted.get_min().filter(|(id, _)| due(id.0 <= first_lost)) {
-                self.state.readmitted.remove(&former);
-                self.changes.insert(RecordKey::Readmitted(former));
+            if self.state.readmitted.get_min().is_some_and(|(id, _)| due(id.0 <= first_lost)) {
+                self.state.readmitted.remove_first(self.changes);
             }
             if !found {
                 break;

@@ -41,7 +41,7 @@ impl State {
     /// The deleted account, virtual account or license with this id.
     #[must_use]
     pub fn deleted(&self, id: u64) -> Option<&Deleted> {
-        self.deleted.get(&id).map(|deleted| &**deleted)
+        self.deleted.row(&id)
     }
 
     /// Each with its account and its last name. Who may look at the whole account may see its history.

@@ -7,11 +7,10 @@ use crate::basics::{
 };
 use crate::history::Subject;
 use crate::products::{MAX_INSTANCES, Udi, check_udi, instance_name};
-use crate::state::{Apply, Done, Outcome, RecordKey};
+use crate::state::{Apply, Done, Outcome};
 use crate::tokens::Token;
 use smallvec::smallvec;
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 impl Apply<'_> {
     /// Keeps the new records, as many as there is room for. Forgets the acknowledged ones that the product has dropped.
@@ -161,9 +160,8 @@ impl Apply<'_> {
     }
 
     fn put_reporter(&mut self, reporter: Reporter) {
-        self.changes.insert(RecordKey::Reporter(reporter.account, reporter.udi.clone()));
         let idle = reporter.idle_key();
-        let old = self.state.reporters.insert((reporter.account, reporter.udi.clone()), Arc::new(reporter));
+        let old = self.state.reporters.put(reporter, self.changes);
         let was_idle = old.and_then(|old| old.idle_key());
         if was_idle != idle {
             was_idle.map(|key| self.state.index.idle_reporters.remove(&key));
@@ -173,9 +171,10 @@ impl Apply<'_> {
 
     /// Returns its [`Reporter::totals`].
     pub fn drop_reporter(&mut self, account: AccountId, udi: Udi) -> BTreeMap<String, u64> {
-        let Some(old) = self.state.reporters.remove(&(account, udi.clone())) else { return BTreeMap::new() };
+        let Some(old) = self.state.reporters.remove(&(account, udi.clone()), self.changes) else {
+            return BTreeMap::new();
+        };
         old.idle_key().map(|key| self.state.index.idle_reporters.remove(&key));
-        self.changes.insert(RecordKey::Reporter(account, udi));
         old.totals.clone()
     }
 

@@ -132,7 +132,7 @@ impl State {
 
     #[must_use]
     pub fn reporter(&self, account: AccountId, udi: &Udi) -> Option<&Reporter> {
-        self.reporters.get(&(account, udi.clone())).map(|reporter| &**reporter)
+        self.reporters.row(&(account, udi.clone()))
     }
 
     /// The virtual account in which this device has last registered or reported with this key. A device can move, so if

@@ -26,7 +26,7 @@ use crate::terms::{Term, normal, place_renewals, quantity_at};
 
 impl State {
     pub fn pool(&self, va: VirtualAccountId, license: LicenseId) -> Option<&Pool> {
-        self.pools.get(&(va, license)).map(|p| &**p)
+        self.pools.row(&(va, license))
     }
 
     /// The pools of a virtual account with a quantity or usage, sorted by license id.

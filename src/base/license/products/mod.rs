@@ -37,7 +37,7 @@ impl State {
     }
 
     pub fn instance(&self, id: InstanceId) -> Option<&Instance> {
-        self.instances.get(&id).map(|i| &**i)
+        self.instances.row(&id)
     }
 
     /// The instance with this device, which can be an additional one.

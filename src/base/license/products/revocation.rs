@@ -70,13 +70,13 @@ impl State {
     /// The current revocation list.
     #[must_use]
     pub const fn revocation_list(&self) -> RevocationList {
-        self.revocation_list
+        *self.revocation_list.get()
     }
 
     /// The revoked certificates of an account on the current list, sorted by their end. Certificates that were revoked
     /// in the same millisecond as the list are on the next one, so that the content never changes.
     pub fn revoked(&self, account: AccountId) -> impl Iterator<Item = &Revocation> + Send + '_ {
-        let list = self.revocation_list;
+        let list = self.revocation_list();
         let blocks = self.revoked.values().filter(move |block| !list.over(block.day));
         let all = blocks.flat_map(|block| &block.revoked);
         all.filter(move |revoked| revoked.account == account && revoked.at < list.issued)

@@ -88,12 +88,12 @@ impl Demand<'_> {
 impl State {
     /// Sorted by instance.
     pub fn waiters(&self) -> impl Iterator<Item = &Waiter> + Send + '_ {
-        self.waiters.values().map(|waiter| &**waiter)
+        self.waiters.rows()
     }
 
     #[must_use]
     pub fn waiter(&self, id: InstanceId) -> Option<&Waiter> {
-        self.waiters.get(&id).map(|waiter| &**waiter)
+        self.waiters.row(&id)
     }
 
     /// Whether an instance takes each license as soon as it can.

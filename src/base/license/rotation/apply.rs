@@ -6,7 +6,7 @@ use crate::certificates::MAX_SERVER_KEYS_BEFORE;
 use crate::command::Command;
 use crate::history::Severity;
 use crate::secrets::{Sealed, Sealing, SealingKeyId};
-use crate::state::{Apply, Done, Outcome, RecordKey};
+use crate::state::{Apply, Done, Outcome};
 use std::sync::Arc;
 
 impl Apply<'_> {
@@ -14,7 +14,6 @@ impl Apply<'_> {
     pub fn want_new_keys(&mut self) -> Done {
         if !self.state.meta.new_keys {
             self.state.meta.new_keys = true;
-            self.changes.insert(RecordKey::Meta);
             let message = "The server keys will be replaced as soon as all nodes are running.";
             self.event(Severity::Informational, None, "sealing-key", message.into());
         }
@@ -48,13 +47,11 @@ impl Apply<'_> {
         inputs::chain(&cluster_ca.bridges)?;
         self.put_sealing(Sealing { key, previous: Some(previous), since: self.now });
         for (id, key) in node_keys {
-            if let Some(member) = self.state.members.get_mut(id).filter(|member| !member.is_retired()) {
-                Arc::make_mut(member).key_hash = *key;
-                self.changes.insert(RecordKey::Member(*id));
+            if let Some(member) = self.state.members.edit(id, self.changes).filter(|member| !member.is_retired()) {
+                member.key_hash = *key;
             }
         }
         self.state.meta.new_keys = false;
-        self.changes.insert(RecordKey::Meta);
         self.change_server_certificate(|certificate| {
             certificate.cluster_ca = Some(cluster_ca.clone());
             if server_key.is_some() {
@@ -110,22 +107,18 @@ impl Apply<'_> {
             | SealedPlace::ServerCertificate
             | SealedPlace::ServerKey
             | SealedPlace::ClusterCa => {
-                let certificate = Arc::make_mut(&mut self.state.server_certificate);
+                let certificate = Arc::make_mut(self.state.server_certificate.edit(self.changes));
                 let key = match place {
                     SealedPlace::WantedCertificate => certificate.wanted.as_mut().map(|wanted| &mut wanted.key),
                     SealedPlace::ServerCertificate => certificate.current.as_mut().map(|current| &mut current.key),
                     SealedPlace::ClusterCa => certificate.cluster_ca.as_mut().map(|ca| &mut ca.key),
                     _ => certificate.own_key.as_mut().map(|own| &mut own.key),
                 };
-                if let Some(key) = key {
-                    replace(key);
-                    self.changes.insert(RecordKey::ServerCertificate);
-                }
+                key.map(replace);
             }
             SealedPlace::BrowserCertificate => {
-                if let Some(certificate) = &mut self.state.browser_certificate {
+                if let Some(certificate) = self.state.browser_certificate.edit(self.changes) {
                     replace(&mut Arc::make_mut(certificate).key);
-                    self.changes.insert(RecordKey::BrowserCertificate);
                 }
             }
             SealedPlace::Password(name) | SealedPlace::DirectoryToken(name) => {
@@ -144,8 +137,7 @@ impl Apply<'_> {
                 }
             }
             SealedPlace::Setting(name) => {
-                Arc::make_mut(&mut self.state.settings).secrets.get_mut(name).into_iter().for_each(replace);
-                self.changes.insert(RecordKey::Settings);
+                self.edit_settings().secrets.get_mut(name).into_iter().for_each(replace);
             }
             SealedPlace::Receiver(name) => {
                 if let Some(mut receiver) = self.state.receiver(name).cloned() {
@@ -154,8 +146,7 @@ impl Apply<'_> {
                 }
             }
             SealedPlace::ProxyLogin => {
-                Arc::make_mut(&mut self.state.settings).proxy_login.iter_mut().for_each(replace);
-                self.changes.insert(RecordKey::Settings);
+                self.edit_settings().proxy_login.iter_mut().for_each(replace);
             }
         }
     }
@@ -180,7 +171,6 @@ impl Apply<'_> {
     }
 
     fn put_sealing(&mut self, sealing: Sealing) {
-        self.state.sealing = Some(Arc::new(sealing));
-        self.changes.insert(RecordKey::Sealing);
+        *self.state.sealing.edit(self.changes) = Some(Arc::new(sealing));
     }
 }

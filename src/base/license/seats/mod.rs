@@ -67,7 +67,7 @@ impl State {
 
     /// Those of them that an administrator can free.
     pub fn held_back(&self) -> impl Iterator<Item = &Unreturned> {
-        self.unreturned.values().map(|kept| &**kept).filter(|kept| kept.held_back)
+        self.unreturned.rows().filter(|kept| kept.held_back)
     }
 
     /// Those that are held back for the product with this key.

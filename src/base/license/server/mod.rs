@@ -27,16 +27,16 @@ impl State {
     }
 
     pub fn members(&self) -> impl Iterator<Item = &Member> + Send + '_ {
-        self.members.values().map(|m| &**m)
+        self.members.rows()
     }
 
     pub fn member(&self, node_id: u64) -> Option<&Member> {
-        self.members.get(&node_id).map(|m| &**m)
+        self.members.row(&node_id)
     }
 
     /// Changes of the active node, oldest first.
     pub fn role_changes(&self) -> impl Iterator<Item = &RoleChange> + Send + '_ {
-        self.role_changes.values().map(|r| &**r)
+        self.role_changes.rows()
     }
 
     /// Alerts about members that have moved or were copied, and that are not acknowledged yet.

@@ -1,6 +1,6 @@
 //! The command that is being carried out, and its outcome.
 
-use super::{Changes, State};
+use super::{Changes, RecordKey, State};
 use crate::basics::{FEW, InstanceId, LicenseId, Millis, Refusal, VirtualAccountId};
 use crate::products::Registered;
 use crate::requests::Authorization;
@@ -65,6 +65,7 @@ pub(crate) struct Apply<'a> {
 
 impl<'a> Apply<'a> {
     pub fn new(state: &'a mut State, changes: &'a mut Changes, actor: &'a str, now: Millis) -> Self {
+        changes.insert(RecordKey::Meta);
         Self {
             state,
             changes,

@@ -107,7 +107,7 @@ impl Index {
                 index.note_faults(instance, state.meta.marks.faults(instance));
             }
         }
-        for (id, waiter) in &state.waiters {
+        for (id, waiter) in state.waiters.iter() {
             index.queues.add(waiter, &state.wait_parts(*id));
             index.holdings.set_waiting(*id, state.instance(*id), Some(state.waits_separately(*id)));
         }

@@ -2,12 +2,12 @@
 
 mod apply;
 mod index;
+mod table;
 mod tables;
 
 pub(crate) use apply::{Apply, Done, TIME};
 pub use apply::{Outcome, UPKEEP};
 pub(crate) use index::Index;
-pub(crate) use tables::Ring;
 pub use tables::{Record, RecordKey, State};
 
 use crate::basics::Millis;

@@ -3,6 +3,7 @@
 //! Images, snapshots and backups contain these records. [`State::from_records`] builds the state from them.
 
 use super::Index;
+use super::table::{Schema, Single, Table};
 use crate::access::{AdminIdentity, ApiClient, Session, User};
 use crate::accounts::{Account, StoredVendor, VirtualAccount};
 use crate::alerts::{
@@ -34,6 +35,7 @@ use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
 /// Makes `State`, `RecordKey` and `Record` from the table. These are the forms in which the state has records:
+/// - `meta`: the one record that every command changes, because it has the time.
 /// - `one`: there is always one record.
 /// - `shared`: the same, behind an `Arc`.
 /// - `maybe`: there is one record or none.
@@ -47,7 +49,7 @@ macro_rules! records {
         /// them.
         #[derive(Clone, Debug, Default, PartialEq, Eq)]
         pub struct State {
-            $(pub(crate) $field: records!(@field $form $type $(, $($key),+)?),)+
+            $(pub(crate) $field: records!(@field $form $type, Number<$number>),)+
             /// Follows from the records.
             pub(crate) index: Index,
         }
@@ -65,6 +67,20 @@ macro_rules! records {
         pub enum Record {
             $($name(records!(@record $form $type)),)+
         }
+
+        $(#[allow(unused_parens, clippy::unused_unit)]
+        impl Schema for Number<$number> {
+            type Row = records!(@row $form $type);
+            type Key = ($($($key),+)?);
+
+            fn key(_row: &Self::Row) -> Self::Key {
+                ($($(records!(@key $form _row, $part)),+)?)
+            }
+
+            fn record_key(($($($part),+)?): Self::Key) -> RecordKey {
+                RecordKey::$name $(($(records!(@record_key $form $type, $part)),+))?
+            }
+        })+
 
         impl RecordKey {
             /// The key as bytes with the same order: the number of the table, then the parts of the key.
@@ -108,57 +124,61 @@ macro_rules! records {
                 tables.into_iter().flatten().map(|record| (record.key(), record))
             }
 
-            fn put(&mut self, record: Record) {
+            fn load(&mut self, record: Record) {
                 match record {
-                    $(Record::$name(record) => records!(@put $form self.$field, record $(, $($part),+)?),)+
+                    $(Record::$name(record) => records!(@load $form self.$field, record),)+
                 }
             }
         }
     };
 
-    (@field one $type:ty) => { $type };
-    (@field shared $type:ty) => { Arc<$type> };
-    (@field maybe $type:ty) => { Option<Arc<$type>> };
-    (@field map $type:ty, $key:ty) => { OrdMap<$key, Arc<$type>> };
-    (@field map $type:ty, $($key:ty),+) => { OrdMap<($($key),+), Arc<$type>> };
-    (@field ring $type:ty, $key:ty) => { OrdMap<$key, Arc<$type>> };
+    (@field meta $type:ty, $schema:ty) => { $type };
+    (@field map $type:ty, $schema:ty) => { Table<$schema> };
+    (@field ring $type:ty, $schema:ty) => { Table<$schema> };
+    (@field $form:ident $type:ty, $schema:ty) => { Single<$schema> };
+
+    (@row shared $type:ty) => { Arc<$type> };
+    (@row maybe $type:ty) => { Option<Arc<$type>> };
+    (@row $form:ident $type:ty) => { $type };
 
     (@record ring $type:ty) => { Vec<$type> };
     (@record $form:ident $type:ty) => { $type };
 
-    (@part ring $record:ident, $part:ident) => { block_of($record) };
-    (@part $form:ident $record:ident, $part:ident) => { $record.$part.clone() };
+    (@key ring $row:ident, $part:ident) => { $row.number() };
+    (@key map $row:ident, $part:ident) => { $row.$part.clone() };
 
-    (@get one $state:ident.$field:ident) => { Some($state.$field.clone()) };
-    (@get shared $state:ident.$field:ident) => { Some((*$state.$field).clone()) };
+    (@record_key ring $type:ty, $part:ident) => { <$type>::block($part) };
+    (@record_key map $type:ty, $part:ident) => { $part };
+
+    (@part ring $record:ident, $part:ident) => { block_of($record) };
+    (@part map $record:ident, $part:ident) => { $record.$part.clone() };
+
+    (@get meta $state:ident.$field:ident) => { Some($state.$field.clone()) };
+    (@get one $state:ident.$field:ident) => { Some($state.$field.0.clone()) };
+    (@get shared $state:ident.$field:ident) => { Some((*$state.$field.0).clone()) };
     (@get maybe $state:ident.$field:ident) => { $state.$field.as_deref().cloned() };
-    (@get map $state:ident.$field:ident, $part:ident) => { $state.$field.get($part).map(|r| (**r).clone()) };
-    (@get map $state:ident.$field:ident, $($part:ident),+) => {
-        $state.$field.get(&($($part.clone()),+)).map(|r| (**r).clone())
-    };
+    (@get map $state:ident.$field:ident, $part:ident) => { $state.$field.row($part).cloned() };
+    (@get map $state:ident.$field:ident, $($part:ident),+) => { $state.$field.row(&($($part.clone()),+)).cloned() };
     (@get ring $state:ident.$field:ident, $part:ident) => { block(&$state.$field, *$part) };
 
-    (@all map $state:ident.$field:ident) => { $state.$field.values().map(|r| (**r).clone()) };
+    (@all map $state:ident.$field:ident) => { $state.$field.rows().cloned() };
     (@all ring $state:ident.$field:ident) => { blocks(&$state.$field) };
     (@all $form:ident $state:ident.$field:ident) => { records!(@get $form $state.$field).into_iter() };
 
-    (@put one $state:ident.$field:ident, $record:ident) => { $state.$field = $record };
-    (@put shared $state:ident.$field:ident, $record:ident) => { $state.$field = Arc::new($record) };
-    (@put maybe $state:ident.$field:ident, $record:ident) => { $state.$field = Some(Arc::new($record)) };
-    (@put map $state:ident.$field:ident, $record:ident, $part:ident) => {
-        drop($state.$field.insert($record.$part.clone(), Arc::new($record)))
-    };
-    (@put map $state:ident.$field:ident, $record:ident, $($part:ident),+) => {
-        drop($state.$field.insert(($($record.$part.clone()),+), Arc::new($record)))
-    };
-    (@put ring $state:ident.$field:ident, $record:ident, $part:ident) => {
-        $state.$field.extend($record.into_iter().map(|r| (r.number(), Arc::new(r))))
-    };
+    (@load meta $state:ident.$field:ident, $record:ident) => { $state.$field = $record };
+    (@load map $state:ident.$field:ident, $record:ident) => { $state.$field.load($record) };
+    (@load ring $state:ident.$field:ident, $record:ident) => { for row in $record { $state.$field.load(row) } };
+    (@load maybe $state:ident.$field:ident, $record:ident) => { $state.$field.0 = Some($record.into()) };
+    (@load $form:ident $state:ident.$field:ident, $record:ident) => { $state.$field.0 = $record.into() };
 }
+
+/// The [`Schema`] of the table with this number.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Number<const N: u8>;
 
 // Images contain these numbers, so never use one again. Add new tables at the end.
 records! {
-    1 Meta = one Meta, meta;
+    1 Meta = meta Meta, meta;
     2 Settings = shared Settings, settings;
     3 Account(id: AccountId) = map Account, accounts;
     4 VirtualAccount(id: VirtualAccountId) = map VirtualAccount, virtual_accounts;
@@ -224,7 +244,7 @@ impl State {
             {
                 instance.share_with(last);
             }
-            state.put(record);
+            state.load(record);
         }
         state.index = Index::of(&state);
         state
@@ -276,7 +296,7 @@ key_parts! {
 }
 
 /// Entries with increasing numbers, of which the newest `KEPT` are stored. A record has a block of entries.
-pub(crate) trait Ring: Clone {
+trait Ring: Clone {
     const KEPT: u64;
     /// The number of entries in a record.
     const BLOCK: u64;
@@ -288,46 +308,25 @@ pub(crate) trait Ring: Clone {
     }
 }
 
-impl Ring for Event {
-    const KEPT: u64 = MAX_EVENTS;
-    const BLOCK: u64 = EVENT_BLOCK;
-    fn number(&self) -> u64 {
-        self.seq.0
-    }
+macro_rules! rings {
+    ($($type:ty: $kept:expr, in blocks of $block:expr, by $($number:tt).+;)+) => {
+        $(impl Ring for $type {
+            const KEPT: u64 = $kept;
+            const BLOCK: u64 = $block;
+
+            fn number(&self) -> u64 {
+                self.$($number).+
+            }
+        })+
+    };
 }
 
-impl Ring for AuditEntry {
-    const KEPT: u64 = MAX_AUDIT;
-    const BLOCK: u64 = AUDIT_BLOCK;
-    fn number(&self) -> u64 {
-        self.seq
-    }
-}
-
-impl Ring for PastAlert {
-    const KEPT: u64 = MAX_PAST_ALERTS;
-    const BLOCK: u64 = 1;
-    fn number(&self) -> u64 {
-        self.seq
-    }
-}
-
-impl Ring for Notice {
-    const KEPT: u64 = MAX_NOTICES;
-    const BLOCK: u64 = 10;
-
-    fn number(&self) -> u64 {
-        self.seq
-    }
-}
-
-impl Ring for DeliveryAttempt {
-    const KEPT: u64 = MAX_DELIVERIES;
-    const BLOCK: u64 = 10;
-
-    fn number(&self) -> u64 {
-        self.seq
-    }
+rings! {
+    Event: MAX_EVENTS, in blocks of EVENT_BLOCK, by seq.0;
+    AuditEntry: MAX_AUDIT, in blocks of AUDIT_BLOCK, by seq;
+    PastAlert: MAX_PAST_ALERTS, in blocks of 1, by seq;
+    Notice: MAX_NOTICES, in blocks of 10, by seq;
+    DeliveryAttempt: MAX_DELIVERIES, in blocks of 10, by seq;
 }
 
 fn block_of<T: Ring>(block: &[T]) -> u64 {

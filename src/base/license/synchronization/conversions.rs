@@ -63,6 +63,6 @@ impl State {
 
     #[must_use]
     pub fn conversion(&self, account: AccountId, old: &Digest32) -> Option<&Conversion> {
-        self.conversions.get(&(account, *old)).map(|conversion| &**conversion)
+        self.conversions.row(&(account, *old))
     }
 }

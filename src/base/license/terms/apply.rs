@@ -3,9 +3,8 @@
 use super::{License, MAX_LABEL, MAX_LABELS};
 use crate::basics::{LicenseId, MAX_MESSAGE, Reason, Refusal, at, inputs, invalid, refuse};
 use crate::history::Subject;
-use crate::state::{Apply, Done, Outcome, RecordKey};
+use crate::state::{Apply, Done, Outcome};
 use smallvec::smallvec;
-use std::sync::Arc;
 
 impl Apply<'_> {
     pub fn label_license(&mut self, id: LicenseId, add: &[String], remove: &[String]) -> Done {
@@ -26,8 +25,7 @@ impl Apply<'_> {
                 true => format!("\"{name}\" has no labels any more."),
                 false => format!("The labels of \"{name}\" are {}.", labels.join(", ")),
             };
-            self.state.licenses.insert(id, Arc::new(License { labels, ..license.clone() }));
-            self.changes.insert(RecordKey::License(id));
+            self.state.licenses.put(License { labels, ..license.clone() }, self.changes);
             let message = inputs::cut(&message, MAX_MESSAGE).to_owned();
             self.inform_about(account, "license-labelled", message, smallvec![Subject::License(id)]);
         }
@@ -35,10 +33,7 @@ impl Apply<'_> {
     }
 
     pub fn change_license(&mut self, id: LicenseId, change: impl FnOnce(&mut License)) {
-        if let Some(license) = self.state.licenses.get_mut(&id) {
-            change(Arc::make_mut(license));
-            self.changes.insert(RecordKey::License(id));
-        }
+        self.state.licenses.edit(&id, self.changes).map(change);
     }
 }
 

@@ -30,7 +30,7 @@ impl State {
     }
 
     pub fn license(&self, id: LicenseId) -> Option<&License> {
-        self.licenses.get(&id).map(|l| &**l)
+        self.licenses.row(&id)
     }
 
     pub fn license_by_tag(&self, account: AccountId, tag: &str) -> Option<&License> {

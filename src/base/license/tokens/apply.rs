@@ -8,9 +8,8 @@ use crate::allocation::MemberKind;
 use crate::basics::{GroupId, MAX_NAME, MAX_TEXT, Millis, Reason, Refusal, TokenId, at, inputs, refuse};
 use crate::command::Command;
 use crate::history::{Severity, Subject};
-use crate::state::{Apply, Done, Outcome, RecordKey};
+use crate::state::{Apply, Done, Outcome};
 use smallvec::smallvec;
-use std::sync::Arc;
 
 impl Apply<'_> {
     pub fn create_token(&mut self, command: &Command, ephemeral: bool) -> Done {
@@ -70,8 +69,7 @@ impl Apply<'_> {
             rejections: Vec::new(),
         };
         self.state.index.add_token(&token);
-        self.state.tokens.insert(id, Arc::new(token));
-        self.changes.insert(RecordKey::Token(id));
+        self.state.tokens.put(token, self.changes);
         let message = match self.without_expiry {
             true => format!("Token {id} was created without an expiry."),
             false => format!("Token {id} was created, valid for {expires_days} days."),
@@ -199,16 +197,12 @@ impl Apply<'_> {
     }
 
     pub fn change_token(&mut self, id: TokenId, change: impl FnOnce(&mut Token)) {
-        if let Some(token) = self.state.tokens.get_mut(&id) {
-            change(Arc::make_mut(token));
-            self.changes.insert(RecordKey::Token(id));
-        }
+        self.state.tokens.edit(&id, self.changes).map(change);
     }
 
     pub fn drop_token(&mut self, id: TokenId) {
-        if let Some(token) = self.state.tokens.remove(&id) {
+        if let Some(token) = self.state.tokens.remove(&id, self.changes) {
             self.state.index.remove_token(&token);
-            self.changes.insert(RecordKey::Token(id));
         }
     }
 

@@ -16,7 +16,7 @@ use crate::state::{Index, State};
 impl State {
     /// The tokens of all virtual accounts, oldest first.
     pub fn all_tokens(&self) -> impl Iterator<Item = &Token> {
-        self.tokens.values().map(|token| &**token)
+        self.tokens.rows()
     }
 
     /// The tokens of a virtual account, oldest first.
@@ -26,7 +26,7 @@ impl State {
     }
 
     pub fn token(&self, id: TokenId) -> Option<&Token> {
-        self.tokens.get(&id).map(|t| &**t)
+        self.tokens.row(&id)
     }
 
     pub fn token_by_hash(&self, hash: &Digest32) -> Option<&Token> {

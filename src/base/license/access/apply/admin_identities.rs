@@ -3,8 +3,7 @@
 use crate::access::{AdminIdentity, MAX_ADMIN_IDENTITIES, MAX_ADMIN_IDENTITY_DAYS, Role};
 use crate::basics::{CERTIFICATE_SKEW, Digest32, MAX_NAME, Millis, Reason, at, inputs, refuse};
 use crate::history::Severity;
-use crate::state::{Apply, Done, Outcome, RecordKey};
-use std::sync::Arc;
+use crate::state::{Apply, Done, Outcome};
 
 impl Apply<'_> {
     /// A new identity can replace an expired one with the same name.
@@ -35,18 +34,16 @@ impl Apply<'_> {
         }
         let (created, created_by) = (self.now, inputs::cut(self.actor, MAX_NAME).to_owned());
         let identity = AdminIdentity { name: name.to_owned(), role, key_hash, created, created_by, expires };
-        self.state.admin_identities.insert(name.to_owned(), Arc::new(identity));
-        self.changes.insert(RecordKey::AdminIdentity(name.to_owned()));
+        self.state.admin_identities.put(identity, self.changes);
         let message = format!("Admin identity \"{name}\" was created with the role {role}.");
         self.event(Severity::Informational, None, "admin-identity-created", message);
         Ok(Outcome::Done)
     }
 
     pub fn revoke_admin_identity(&mut self, name: &str) -> Done {
-        if self.state.admin_identities.remove(name).is_none() {
+        if self.state.admin_identities.remove(&name.to_owned(), self.changes).is_none() {
             return Err(refuse(Reason::NotFound, format!("There is no admin identity \"{name}\".")));
         }
-        self.changes.insert(RecordKey::AdminIdentity(name.to_owned()));
         let message = format!("Admin identity \"{name}\" was revoked.");
         self.event(Severity::Informational, None, "admin-identity-revoked", message);
         Ok(Outcome::Done)

@@ -13,8 +13,7 @@ use crate::basics::{
 };
 use crate::command::Command;
 use crate::history::Severity;
-use crate::state::{Apply, Done, Outcome, RecordKey};
-use std::sync::Arc;
+use crate::state::{Apply, Done, Outcome};
 
 impl Apply<'_> {
     pub fn create_user(&mut self, user: &User) -> Done {
@@ -123,15 +122,13 @@ impl Apply<'_> {
         self.known_user(name)?;
         self.keep_an_administrator(name)?;
         self.end_sessions_of(name);
-        self.state.users.remove(name);
-        self.changes.insert(RecordKey::User(name.to_owned()));
+        self.state.users.remove(&name.to_owned(), self.changes);
         self.event(Severity::Informational, None, "user-deleted", format!("User \"{name}\" was deleted."));
         Ok(Outcome::Done)
     }
 
     pub fn store_user(&mut self, user: User) {
-        self.changes.insert(RecordKey::User(user.name.clone()));
-        self.state.users.insert(user.name.clone(), Arc::new(user));
+        self.state.users.put(user, self.changes);
     }
 
     /// Removes ended sessions. A new session may also replace the user's longest unused one, or the one that ends
@@ -214,18 +211,16 @@ impl Apply<'_> {
             created: self.now,
             created_by: inputs::cut(self.actor, MAX_NAME).to_owned(),
         };
-        self.state.api_clients.insert(id.clone(), Arc::new(client));
-        self.changes.insert(RecordKey::ApiClient(id.clone()));
+        self.state.api_clients.put(client, self.changes);
         let message = format!("API client {id} was created.");
         self.event(Severity::Informational, *account, "api-client-created", message);
         Ok(Outcome::Done)
     }
 
     pub fn revoke_api_client(&mut self, id: &str) -> Done {
-        let Some(client) = self.state.api_clients.remove(id) else {
+        let Some(client) = self.state.api_clients.remove(&id.to_owned(), self.changes) else {
             return Err(refuse(Reason::NotFound, format!("There is no API client \"{id}\".")));
         };
-        self.changes.insert(RecordKey::ApiClient(id.to_owned()));
         let message = format!("API client {id} was revoked.");
         self.event(Severity::Informational, client.account, "api-client-revoked", message);
         Ok(Outcome::Done)
@@ -235,8 +230,7 @@ impl Apply<'_> {
     pub fn drop_access(&mut self, account: AccountId) {
         let clients: Vec<String> = self.state.api_clients(Some(account)).map(|c| c.id.clone()).collect();
         for id in clients {
-            self.state.api_clients.remove(&id);
-            self.changes.insert(RecordKey::ApiClient(id));
+            self.state.api_clients.remove(&id, self.changes);
         }
         self.drop_scope(&[account], &[]);
     }
@@ -293,14 +287,12 @@ impl Apply<'_> {
 
     fn put_session(&mut self, session: Session) {
         self.state.index.add_session(&session);
-        self.changes.insert(RecordKey::Session(session.id));
-        self.state.sessions.insert(session.id, Arc::new(session));
+        self.state.sessions.put(session, self.changes);
     }
 
     fn drop_session(&mut self, id: &Digest32) {
-        if let Some(session) = self.state.sessions.remove(id) {
+        if let Some(session) = self.state.sessions.remove(id, self.changes) {
             self.state.index.remove_session(&session);
-            self.changes.insert(RecordKey::Session(*id));
         }
     }
 

@@ -11,9 +11,8 @@ use crate::basics::{
 };
 use crate::history::{DeletedKind, Severity};
 use crate::secrets::Sealed;
-use crate::state::{Apply, Done, Outcome, RecordKey};
+use crate::state::{Apply, Done, Outcome};
 use crate::synchronization::SyncState;
-use std::sync::Arc;
 
 /// Checks a name at central. It is never a part of a path here, so it may contain `/`.
 fn central_name(what: &str, name: &str) -> Result<(), Refusal> {
@@ -69,8 +68,7 @@ impl Apply<'_> {
             vendor,
         };
         self.state.index.add_account(&account);
-        self.state.accounts.insert(id, Arc::new(account));
-        self.changes.insert(RecordKey::Account(id));
+        self.state.accounts.put(account, self.changes);
         self.add_virtual_account(default_va, id, DEFAULT_VIRTUAL_ACCOUNT);
         let message = format!("Account \"{name}\" waits for approval.");
         let action = "Approve or reject the account.";
@@ -293,20 +291,16 @@ impl Apply<'_> {
         }
         let licenses: Vec<_> = self.state.licenses(id).map(|l| l.id).collect();
         for license in licenses {
-            if let Some(old) = self.state.licenses.remove(&license) {
+            if let Some(old) = self.state.licenses.remove(&license, self.changes) {
                 self.keep_deleted(license.0, &old.name, DeletedKind::License { tag: old.tag.clone() });
             }
             self.state.index.groups.remove(&license);
-            self.changes.extend(self.state.sent_advice.remove(&license).map(|_| RecordKey::SentAdvice(license)));
-            self.changes.insert(RecordKey::License(license));
+            self.state.sent_advice.remove(&license, self.changes);
         }
-        if self.state.rule_revisions.remove(&id).is_some() {
-            self.changes.insert(RecordKey::RuleRevision(id));
-        }
+        self.state.rule_revisions.remove(&id, self.changes);
         self.state.index.remove_account(&account);
-        self.state.accounts.remove(&id);
+        self.state.accounts.remove(&id, self.changes);
         self.keep_deleted(id.0, &account.name, DeletedKind::Account);
-        self.changes.insert(RecordKey::Account(id));
     }
 
     pub fn require_empty(&self, id: AccountId) -> Result<(), Refusal> {
@@ -380,12 +374,10 @@ impl Apply<'_> {
 
     /// Changes an account. The caller has checked that it exists.
     pub fn change_account(&mut self, id: AccountId, change: impl FnOnce(&mut Account)) {
-        if let Some(account) = self.state.accounts.get_mut(&id) {
-            let account = Arc::make_mut(account);
+        if let Some(account) = self.state.accounts.edit(&id, self.changes) {
             let watched = account.sync.watched();
             change(account);
             self.state.index.move_sync(id, watched, account.sync.watched());
-            self.changes.insert(RecordKey::Account(id));
         }
     }
 }

@@ -3,8 +3,7 @@
 use crate::accounts::{MAX_VENDORS, StoredVendor, Vendor};
 use crate::basics::{AccountId, MAX_PEM, MAX_TEXT, Reason, Refusal, VendorId, at, inputs, refuse};
 use crate::history::Severity;
-use crate::state::{Apply, Done, Outcome, RecordKey};
-use std::sync::Arc;
+use crate::state::{Apply, Done, Outcome};
 
 impl Apply<'_> {
     pub fn set_vendor(
@@ -36,8 +35,7 @@ impl Apply<'_> {
         if id == VendorId::FIRST {
             self.set_first_central(std::mem::take(&mut stored.root), std::mem::take(&mut stored.url));
         }
-        self.state.vendors.insert(id, Arc::new(stored));
-        self.changes.insert(RecordKey::Vendor(id));
+        self.state.vendors.put(stored, self.changes);
         self.adopt_accounts(id, adopted);
         self.event(Severity::Informational, None, kind, format!("Vendor \"{name}\" was {verb}."));
         Ok(Outcome::Created(id.0))
@@ -74,8 +72,7 @@ impl Apply<'_> {
                 format!("Vendor \"{name}\" still has account \"{}\"; delete its accounts first.", account.name);
             return Err(refuse(Reason::NotEmpty, message));
         }
-        self.state.vendors.remove(&id);
-        self.changes.insert(RecordKey::Vendor(id));
+        self.state.vendors.remove(&id, self.changes);
         if id == VendorId::FIRST {
             self.set_first_central(String::new(), String::new());
         }
@@ -85,10 +82,9 @@ impl Apply<'_> {
     }
 
     fn set_first_central(&mut self, root: String, url: String) {
-        let settings = Arc::make_mut(&mut self.state.settings);
+        let settings = self.edit_settings();
         settings.vendor_root = root;
         settings.central_url = url;
-        self.changes.insert(RecordKey::Settings);
     }
 
     pub fn vendor(&self, id: VendorId) -> Result<Vendor<'_>, Refusal> {

@@ -5,9 +5,8 @@ use crate::alerts::{AlertKey, AlertKind};
 use crate::basics::{AccountId, Reason, Refusal, VirtualAccountId, at, inputs, refuse};
 use crate::history::{DeletedKind, Subject};
 use crate::pools::Pool;
-use crate::state::{Apply, Done, Outcome, RecordKey};
+use crate::state::{Apply, Done, Outcome};
 use smallvec::smallvec;
-use std::sync::Arc;
 
 impl Apply<'_> {
     pub fn create_virtual_account(&mut self, account: AccountId, name: &str) -> Done {
@@ -99,8 +98,7 @@ impl Apply<'_> {
     pub fn add_virtual_account(&mut self, id: VirtualAccountId, account: AccountId, name: &str) {
         let va = VirtualAccount { id, account, name: name.to_owned(), created: self.now, instances: 0 };
         self.state.index.add_virtual_account(&va);
-        self.state.virtual_accounts.insert(id, Arc::new(va));
-        self.changes.insert(RecordKey::VirtualAccount(id));
+        self.state.virtual_accounts.put(va, self.changes);
     }
 
     /// Removes a virtual account without instances, with its tokens and pools.
@@ -120,9 +118,8 @@ impl Apply<'_> {
             self.drop_group(&group);
         }
         self.drop_scope(&[], &[id]);
-        if let Some(va) = self.state.virtual_accounts.remove(&id) {
+        if let Some(va) = self.state.virtual_accounts.remove(&id, self.changes) {
             self.state.index.remove_virtual_account(&va);
-            self.changes.insert(RecordKey::VirtualAccount(id));
             self.keep_deleted(id.0, &va.name, DeletedKind::VirtualAccount { account: va.account });
         }
     }
@@ -133,9 +130,6 @@ impl Apply<'_> {
     }
 
     pub fn change_va(&mut self, id: VirtualAccountId, change: impl FnOnce(&mut VirtualAccount)) {
-        if let Some(va) = self.state.virtual_accounts.get_mut(&id) {
-            change(Arc::make_mut(va));
-            self.changes.insert(RecordKey::VirtualAccount(id));
-        }
+        self.state.virtual_accounts.edit(&id, self.changes).map(change);
     }
 }

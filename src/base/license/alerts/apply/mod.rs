@@ -6,8 +6,7 @@ use super::{
     Acknowledgement, Alert, AlertKey, AlertKind, MAX_PAST_ALERTS, MAX_RAISED_ALERTS, PastAlert, follows_from_records,
 };
 use crate::basics::{MAX_MESSAGE, MAX_NAME, MAX_TAG, MAX_TEXT, Reason, Refusal, inputs, refuse};
-use crate::state::{Apply, Done, Outcome, RecordKey, Ring};
-use std::sync::Arc;
+use crate::state::{Apply, Done, Outcome};
 
 fn refuse_kept(key: &AlertKey) -> Result<(), Refusal> {
     if follows_from_records(key) {
@@ -49,14 +48,14 @@ impl Apply<'_> {
     }
 
     pub fn acknowledge_alert(&mut self, key: &AlertKey) -> Done {
-        let Some(alert) = self.state.alerts.get_mut(key) else {
+        let Some(alert) = self.state.alert(key) else {
             let message = format!("There is no alert \"{}\" about {}.", key.kind.title(), key.source);
             return Err(refuse(Reason::NotFound, message));
         };
         if alert.acknowledged.is_none() {
             let by = inputs::cut(self.actor, MAX_NAME).to_owned();
-            Arc::make_mut(alert).acknowledged = Some(Acknowledgement { at: self.now, by });
-            self.changes.insert(RecordKey::Alert(key.clone()));
+            let acknowledged = Some(Acknowledgement { at: self.now, by });
+            self.state.alerts.put(Alert { acknowledged, ..alert.clone() }, self.changes);
         }
         self.close_duplicate_alert(key);
         if key.kind == AlertKind::BorrowedUnknown {
@@ -74,23 +73,20 @@ impl Apply<'_> {
             if standing.is_none_or(|open| open.severity < alert.severity) {
                 self.notify(&alert, false);
             }
-            self.changes.insert(RecordKey::Alert(alert.key.clone()));
-            self.state.alerts.insert(alert.key.clone(), Arc::new(alert));
+            self.state.alerts.put(alert, self.changes);
         }
     }
 
     /// An open alert has become much worse: it is sent again, and counts as new.
     pub fn repeat_alert(&mut self, key: &AlertKey) {
-        let Some(alert) = self.state.alerts.get_mut(key) else { return };
-        Arc::make_mut(alert).acknowledged = None;
+        let Some(alert) = self.state.alerts.edit(key, self.changes) else { return };
+        alert.acknowledged = None;
         let alert = alert.clone();
-        self.changes.insert(RecordKey::Alert(key.clone()));
         self.notify(&alert, false);
     }
 
     pub fn drop_alert(&mut self, key: &AlertKey) {
-        let Some(alert) = self.state.alerts.remove(key) else { return };
-        self.changes.insert(RecordKey::Alert(key.clone()));
+        let Some(alert) = self.state.alerts.remove(key, self.changes) else { return };
         self.notify(&alert, true);
         // A new alert replaces the oldest one.
         self.state.meta.last_past_alert += 1;
@@ -98,16 +94,14 @@ impl Apply<'_> {
         let cleared_by = inputs::cut(self.actor, MAX_NAME).to_owned();
         let past = PastAlert { seq, alert: Alert::clone(&alert), cleared: self.now, cleared_by };
         if let Some(oldest) = seq.checked_sub(MAX_PAST_ALERTS) {
-            self.state.past_alerts.remove(&oldest);
+            self.state.past_alerts.remove(&oldest, self.changes);
         }
-        self.state.past_alerts.insert(seq, Arc::new(past));
-        self.changes.insert(RecordKey::PastAlert(PastAlert::block(seq)));
+        self.state.past_alerts.put(past, self.changes);
     }
 
     /// Changes the key of an alert whose source was renamed. The alert keeps its date and acknowledgement.
     pub fn move_alert(&mut self, from: &AlertKey, to: AlertKey) {
-        let Some(alert) = self.state.alerts.remove(from) else { return };
-        self.changes.extend([RecordKey::Alert(from.clone()), RecordKey::Alert(to.clone())]);
-        self.state.alerts.insert(to.clone(), Arc::new(Alert { key: to, ..Alert::clone(&alert) }));
+        let Some(alert) = self.state.alerts.remove(from, self.changes) else { return };
+        self.state.alerts.put(Alert { key: to, ..Alert::clone(&alert) }, self.changes);
     }
 }

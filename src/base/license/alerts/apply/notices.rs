@@ -2,8 +2,7 @@
 
 use crate::alerts::{Alert, DeliveryAttempt, MAX_DELIVERIES, MAX_NOTICES, MAX_RECEIVERS, Notice, Receiver, Sent};
 use crate::basics::{MAX_MESSAGE, Millis, Reason, at, inputs, refuse};
-use crate::state::{Apply, Done, Outcome, RecordKey, Ring};
-use std::sync::Arc;
+use crate::state::{Apply, Done, Outcome};
 
 impl Apply<'_> {
     /// A new receiver gets the notices from now on. A changed one also gets those that wait.
@@ -33,17 +32,13 @@ impl Apply<'_> {
     }
 
     pub fn delete_receiver(&mut self, name: &str) -> Done {
-        self.state
-            .receivers
-            .remove(name)
-            .ok_or_else(|| refuse(Reason::NotFound, format!("There is no receiver \"{name}\".")))?;
-        self.changes.insert(RecordKey::Receiver(name.to_owned()));
+        let removed = self.state.receivers.remove(&name.to_owned(), self.changes);
+        removed.ok_or_else(|| refuse(Reason::NotFound, format!("There is no receiver \"{name}\".")))?;
         Ok(Outcome::Done)
     }
 
     pub fn store_receiver(&mut self, receiver: Receiver) {
-        self.changes.insert(RecordKey::Receiver(receiver.name.clone()));
-        self.state.receivers.insert(receiver.name.clone(), Arc::new(receiver));
+        self.state.receivers.put(receiver, self.changes);
     }
 
     /// Keeps a notice if a receiver wants it. If the oldest one has to go before it was sent, the log says so.
@@ -52,9 +47,8 @@ impl Apply<'_> {
             return;
         }
         let seq = self.state.last_notice() + 1;
-        self.state.notices.insert(seq, Arc::new(Notice { seq, at: self.now, alert: alert.clone(), cleared }));
-        self.changes.insert(RecordKey::Notices(Notice::block(seq)));
-        let Some(old) = self.state.notices.remove(&seq.saturating_sub(MAX_NOTICES)) else { return };
+        self.state.notices.put(Notice { seq, at: self.now, alert: alert.clone(), cleared }, self.changes);
+        let Some(old) = self.state.notices.remove(&seq.saturating_sub(MAX_NOTICES), self.changes) else { return };
         let behind =
             self.state.receivers().filter(|receiver| receiver.delivered < old.seq && receiver.wants(&old.alert));
         for receiver in behind.map(|receiver| receiver.name.clone()).collect::<Vec<_>>() {
@@ -87,10 +81,7 @@ impl Apply<'_> {
         let seq = self.state.deliveries.get_max().map_or(0, |(seq, _)| *seq) + 1;
         let [receiver, id, subject, error] =
             [receiver, id, subject, error].map(|text| inputs::cut(text, MAX_MESSAGE).replace(char::is_control, " "));
-        self.state.deliveries.remove(&seq.saturating_sub(MAX_DELIVERIES));
-        self.state
-            .deliveries
-            .insert(seq, Arc::new(DeliveryAttempt { seq, at: self.now, receiver, id, subject, error }));
-        self.changes.insert(RecordKey::Deliveries(DeliveryAttempt::block(seq)));
+        self.state.deliveries.remove(&seq.saturating_sub(MAX_DELIVERIES), self.changes);
+        self.state.deliveries.put(DeliveryAttempt { seq, at: self.now, receiver, id, subject, error }, self.changes);
     }
 }

@@ -5,7 +5,7 @@ use crate::allocation::limits::{MAX_GROUP_MEMBERS, MAX_GROUPS};
 use crate::allocation::{AllocationGroup, GroupMember, MEMBERS_PER_COMMAND, MemberKind, Regrouping, RuleTarget, fold};
 use crate::basics::{GroupId, InstanceId, Reason, Refusal, VirtualAccountId, at, inputs, refuse};
 use crate::products::Instance;
-use crate::state::{Apply, Done, Outcome, RecordKey};
+use crate::state::{Apply, Done, Outcome};
 use std::sync::Arc;
 
 pub(crate) fn check_group_name(name: &str) -> Result<(), Refusal> {
@@ -70,18 +70,15 @@ impl Apply<'_> {
     fn create_group(&mut self, va: VirtualAccountId, name: &str) -> GroupId {
         let id = GroupId(self.next_id());
         self.state.index.memberships.entry(va).or_default().groups.insert(fold(name).into_owned(), id);
-        self.state.allocation_groups.insert(id, Arc::new(AllocationGroup { id, va, name: name.to_owned() }));
-        self.changes.insert(RecordKey::AllocationGroup(id));
+        self.state.allocation_groups.put(AllocationGroup { id, va, name: name.to_owned() }, self.changes);
         id
     }
 
     fn set_member(&mut self, va: VirtualAccountId, member: GroupMember, is_member: bool) {
         self.state.index.memberships.entry(va).or_default().set(&member, is_member, &self.state.index.domains);
-        self.changes.insert(RecordKey::GroupMember(member.group, member.kind, member.value.clone()));
-        let key = (member.group, member.kind, member.value.clone());
         match is_member {
-            true => self.state.group_members.insert(key, Arc::new(member)),
-            false => self.state.group_members.remove(&key),
+            true => self.state.group_members.put(member, self.changes),
+            false => self.state.group_members.remove(&(member.group, member.kind, member.value), self.changes),
         };
     }
 
@@ -127,8 +124,7 @@ impl Apply<'_> {
         if groups.is_empty() {
             self.state.index.memberships.remove(&group.va);
         }
-        self.state.allocation_groups.remove(&group.id);
-        self.changes.insert(RecordKey::AllocationGroup(group.id));
+        self.state.allocation_groups.remove(&group.id, self.changes);
     }
 
     pub fn regroup_all(&mut self) {
@@ -139,8 +135,7 @@ impl Apply<'_> {
 
     pub fn begin_regrouping(&mut self, va: VirtualAccountId) {
         if self.state.instances_of(va, None).next().is_some() {
-            self.state.regroupings.insert(va, Arc::new(Regrouping { va, done: None }));
-            self.changes.insert(RecordKey::Regrouping(va));
+            self.state.regroupings.put(Regrouping { va, done: None }, self.changes);
         }
     }
 
@@ -149,13 +144,12 @@ impl Apply<'_> {
         while let Some(&Regrouping { va, done }) = self.state.regroupings.get_min().map(|(_, first)| &**first) {
             let ids = Vec::from_iter(self.state.instances_of(va, done).take(at_most).map(|instance| instance.id));
             ids.iter().for_each(|id| self.regroup_instance(*id));
-            self.changes.insert(RecordKey::Regrouping(va));
             at_most -= ids.len();
             if at_most == 0 {
-                self.state.regroupings.insert(va, Arc::new(Regrouping { va, done: ids.last().copied() }));
+                self.state.regroupings.put(Regrouping { va, done: ids.last().copied() }, self.changes);
                 break;
             }
-            self.state.regroupings.remove(&va);
+            self.state.regroupings.remove(&va, self.changes);
         }
     }
 

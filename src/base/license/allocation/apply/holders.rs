@@ -4,7 +4,7 @@ use crate::allocation::lookup::Rules;
 use crate::allocation::{RuleTarget, differences};
 use crate::basics::{InstanceId, LicenseId};
 use crate::products::{Holder, Instance, OverUsed};
-use crate::state::{Apply, RecordKey};
+use crate::state::Apply;
 use crate::terms::CountedBy;
 use std::sync::Arc;
 
@@ -15,10 +15,10 @@ impl Apply<'_> {
         else {
             return;
         };
-        let Some(pool) = self.state.pools.get_mut(&(instance.va, license)) else { return };
+        let Some(pool) = self.state.pools.edit(&(instance.va, license), self.changes) else { return };
         let (held, more) = (heir.over_used(pool), instance.over_used(pool).min(pool.shortage()));
         if more > 0 {
-            Arc::make_mut(pool).over_used += more;
+            pool.over_used += more;
             let others = heir.over_used.iter().filter(|over| over.license != license).cloned();
             heir.over_used =
                 others.chain([OverUsed { license, count: held + more, shortage: pool.shortages }]).collect();
@@ -110,12 +110,13 @@ impl Apply<'_> {
             let mut now = None;
             let in_grace =
                 self.state.license(license).map_or(0, |known| self.state.in_grace_period(instance.va, known));
-            if let Some(pool) = self.state.pools.get_mut(&(instance.va, license)).filter(|pool| pool.shortage() > 0) {
+            if let Some(pool) = self.state.pools.edit(&(instance.va, license), self.changes)
+                && pool.shortage() > 0
+            {
                 let held = instance.over_used(pool);
                 let taken = after.saturating_sub(before).min(pool.shortage().saturating_sub(in_grace));
                 let count = (held + taken).saturating_sub(before.saturating_sub(after));
-                Arc::make_mut(pool).over_used = pool.over_used - held + count;
-                self.changes.insert(RecordKey::Pool(instance.va, license));
+                pool.over_used = pool.over_used - held + count;
                 now = (count > 0).then_some(OverUsed { license, count, shortage: pool.shortages });
             }
             let others = instance.over_used.iter().filter(|over| over.license != license);

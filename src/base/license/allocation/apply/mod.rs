@@ -15,9 +15,8 @@ use crate::basics::{
     AccountId, LicenseId, MAX_COUNT, MAX_NAME, PoolKey, Reason, Refusal, VirtualAccountId, at, inputs, refuse,
 };
 use crate::history::{Severity, Subject};
-use crate::state::{Apply, Done, Outcome, RecordKey, State};
+use crate::state::{Apply, Done, Outcome, State};
 use crate::terms::{MAX_TOLERATED, OverUse};
-use std::sync::Arc;
 
 const LIMIT_OVERAGE_FIRST: &str = " To reserve it, set an overage limit first.";
 
@@ -163,36 +162,37 @@ impl Apply<'_> {
 
     pub fn put_revision(&mut self, revision: RuleRevision) {
         if self.state.has_rule_files() {
-            self.changes.insert(RecordKey::RuleRevision(revision.account));
-            self.state.rule_revisions.insert(revision.account, Arc::new(revision));
+            self.state.rule_revisions.put(revision, self.changes);
         }
     }
 
     /// Writes or removes a rule in the table of the present data version. [`Self::index_rules`] must follow.
     pub fn store_rule(&mut self, rule: AllocationRule, exists: bool) {
-        let AllocationRule { va, license, kind, .. } = rule;
+        let AllocationRule { va, license, .. } = rule;
         if let Some(kind) = rule.seat_rule().filter(|_| !self.state.has_allocation()) {
-            let mut counts =
-                self.state.seat_rules.remove(&(va, license)).map(|old| old.counts.clone()).unwrap_or_default();
+            let mut counts = self
+                .state
+                .seat_rules
+                .remove(&(va, license), self.changes)
+                .map(|old| old.counts.clone())
+                .unwrap_or_default();
             match exists {
                 true => counts.insert((kind, rule.name), rule.count),
                 false => counts.remove(&(kind, rule.name)),
             };
             if !counts.is_empty() {
-                self.state.seat_rules.insert((va, license), Arc::new(SeatRules { va, license, counts }));
+                self.state.seat_rules.put(SeatRules { va, license, counts }, self.changes);
             }
-            self.changes.insert(RecordKey::SeatRules(va, license));
             return;
         }
         let key = rule.key();
-        if !exists && self.state.rule_uses.remove(&key).is_some() {
-            self.changes.insert(RecordKey::RuleUse(va, license, kind, rule.target.clone()));
+
+        if exists {
+            self.state.allocation_rules.put(rule, self.changes);
+        } else {
+            self.state.allocation_rules.remove(&key, self.changes);
+            self.state.rule_uses.remove(&key, self.changes);
         }
-        self.changes.insert(RecordKey::AllocationRule(va, license, kind, rule.target.clone()));
-        match exists {
-            true => self.state.allocation_rules.insert(key, Arc::new(rule)),
-            false => self.state.allocation_rules.remove(&key),
-        };
     }
 
     pub fn index_rules(&mut self, pool: PoolKey) {
@@ -217,8 +217,8 @@ impl Apply<'_> {
 
     /// Converts the rules and users of data version 5.
     pub fn begin_allocation(&mut self) {
-        for (pool @ (va, license), _) in std::mem::take(&mut self.state.seat_rules) {
-            self.changes.insert(RecordKey::SeatRules(va, license));
+        while let Some(old) = self.state.seat_rules.remove_first(self.changes) {
+            let pool = (old.va, old.license);
             let mut rules = Vec::from_iter(self.state.stored_rules(pool).into_iter().flat_map(PoolRules::all).cloned());
             rules.sort_by_key(|rule| rule.count);
             for rule in rules {

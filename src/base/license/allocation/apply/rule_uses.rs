@@ -4,8 +4,7 @@ use crate::allocation::limits::RULE_USE_INTERVAL;
 use crate::allocation::{AllocationRule, Bypass, MemberKind, Occasion, RuleUse};
 use crate::basics::{LicenseId, Millis, RefusedLicense};
 use crate::products::{Instance, Sender};
-use crate::state::{Apply, RecordKey};
-use std::sync::Arc;
+use crate::state::Apply;
 
 /// A rule that a request for a license bypasses if it is granted.
 pub(crate) struct PendingBypass {
@@ -72,8 +71,7 @@ impl Apply<'_> {
 
     fn rule_use(&mut self, rule: &AllocationRule) -> &mut RuleUse {
         let (va, license, kind, target) = rule.key();
-        self.changes.insert(RecordKey::RuleUse(va, license, kind, target.clone()));
-        let unused = || Arc::new(RuleUse { va, license, kind, target, matched: None, bypass: None });
-        Arc::make_mut(self.state.rule_uses.entry(rule.key()).or_insert_with(unused))
+        let unused = || RuleUse { va, license, kind, target, matched: None, bypass: None };
+        self.state.rule_uses.edit_or(rule.key(), unused, self.changes)
     }
 }

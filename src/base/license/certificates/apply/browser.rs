@@ -4,7 +4,7 @@ use crate::alerts::{Alert, AlertKey, AlertKind};
 use crate::basics::{MAX_TEXT, Refusal, inputs, invalid};
 use crate::certificates::{BrowserCertificate, MAX_BROWSER_HOSTS};
 use crate::history::Severity;
-use crate::state::{Apply, Done, Outcome, RecordKey};
+use crate::state::{Apply, Done, Outcome};
 use std::sync::Arc;
 
 impl Apply<'_> {
@@ -15,8 +15,7 @@ impl Apply<'_> {
             self.check_sealed("key", &certificate.key)?;
         }
         let certificate = certificate.map(|c| BrowserCertificate { imported: self.now, ..c.clone() });
-        self.state.browser_certificate = certificate.map(Arc::new);
-        self.changes.insert(RecordKey::BrowserCertificate);
+        *self.state.browser_certificate.edit(self.changes) = certificate.map(Arc::new);
         self.drop_alert(&about_browser());
         self.mark_browser_expiring();
         Ok(Outcome::Done)
@@ -24,7 +23,7 @@ impl Apply<'_> {
 
     /// Raises an alert when it expires soon, because only an administrator can import a new one.
     pub fn mark_browser_expiring(&mut self) {
-        let certificate = self.state.browser_certificate.clone();
+        let certificate = self.state.browser_certificate.get().clone();
         let Some(certificate) = certificate.filter(|certificate| certificate.expiring(self.state.meta.expiry)) else {
             return;
         };

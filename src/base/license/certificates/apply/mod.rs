@@ -10,7 +10,7 @@ use crate::alerts::{Alert, AlertKey, AlertKind, warning};
 use crate::basics::{AccountId, MAX_TEXT, Millis, Refusal, VendorId, inputs, invalid};
 use crate::history::Severity;
 use crate::secrets::Sealed;
-use crate::state::{Apply, Done, Outcome, RecordKey};
+use crate::state::{Apply, Done, Outcome};
 use std::sync::Arc;
 
 /// The source of the alerts about it.
@@ -91,9 +91,8 @@ impl Apply<'_> {
     }
 
     pub fn change_server_certificate(&mut self, change: impl FnOnce(&mut ServerCertificate)) {
-        change(Arc::make_mut(&mut self.state.server_certificate));
-        self.changes.insert(RecordKey::ServerCertificate);
-        let certificate = self.state.server_certificate.clone();
+        change(Arc::make_mut(self.state.server_certificate.edit(self.changes)));
+        let certificate = self.state.server_certificate.get().clone();
         match (certificate.pending(), &certificate.wanted) {
             (Some(old), Some(wanted)) => {
                 let new = &wanted.names.common_name;

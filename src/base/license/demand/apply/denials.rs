@@ -9,7 +9,7 @@ use crate::demand::limits::MAX_DENIALS;
 use crate::demand::{DemandKind, DenialOutcome, DenialReason, DenialRecord, MAX_DENIALS_PER_POOL, Requester};
 use crate::history::Topic;
 use crate::products::Instance;
-use crate::state::{Apply, RecordKey};
+use crate::state::Apply;
 use crate::tokens::MAX_TOKEN_REJECTIONS;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -197,7 +197,7 @@ impl Apply<'_> {
         let pool = (record.va, record.license);
         self.remove_denial(record.number);
         self.state.index.denials.add(&record);
-        self.state.denials.insert(record.number, Arc::new(record));
+        self.state.denials.put(record, self.changes);
         // A flood for one license must not push out the records of the others.
         if let Some(numbers) = self.state.index.denials.by_pool.get(&pool)
             && numbers.len() > MAX_DENIALS_PER_POOL
@@ -209,8 +209,7 @@ impl Apply<'_> {
     }
 
     fn remove_denial(&mut self, number: u64) -> Option<Arc<DenialRecord>> {
-        self.changes.insert(RecordKey::Denial(number));
-        self.state.denials.remove(&number).inspect(|record| self.state.index.denials.remove(record))
+        self.state.denials.remove(&number, self.changes).inspect(|record| self.state.index.denials.remove(record))
     }
 
     pub fn forget_denial(&mut self, number: Option<u64>) {

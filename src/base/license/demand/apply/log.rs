@@ -6,8 +6,7 @@ use crate::demand::limits::{DEMAND_BLOCK, MAX_DEMAND_BLOCKS, MAX_DEMAND_BLOCKS_P
 use crate::demand::{DemandBlock, DemandEntry, DemandKind};
 use crate::products::Instance;
 use crate::queue::WaitPart;
-use crate::state::{Apply, RecordKey, State};
-use std::sync::Arc;
+use crate::state::{Apply, State};
 
 impl Apply<'_> {
     /// Logs a change of what an instance adds to a pool of floating seats.
@@ -70,11 +69,9 @@ impl Apply<'_> {
 
     fn log_demand(&mut self, pool: PoolKey, entry: DemandEntry) {
         let number = self.open_block(pool);
-        if let Some(block) = self.state.demand_blocks.get_mut(&number) {
-            let entries = &mut Arc::make_mut(block).entries;
-            entries.reserve_exact(1);
-            entries.push(DemandEntry { at: self.now, ..entry });
-            self.changes.insert(RecordKey::DemandBlock(number));
+        if let Some(block) = self.state.demand_blocks.edit(&number, self.changes) {
+            block.entries.reserve_exact(1);
+            block.entries.push(DemandEntry { at: self.now, ..entry });
         }
     }
 
@@ -86,7 +83,7 @@ impl Apply<'_> {
             return block.number;
         }
         let number = blocks.get_max().map_or(0, |(last, _)| last + 1);
-        blocks.insert(number, Arc::new(DemandBlock { number, va, license, entries: Vec::new() }));
+        blocks.put(DemandBlock { number, va, license, entries: Vec::new() }, self.changes);
         let numbers = index.demands.blocks.entry(pool).or_default();
         numbers.insert(number);
         let own_oldest = numbers.get_min().filter(|_| numbers.len() > MAX_DEMAND_BLOCKS_PER_POOL);
@@ -97,11 +94,10 @@ impl Apply<'_> {
     }
 
     pub fn remove_block(&mut self, number: u64) {
-        let Some(block) = self.state.demand_blocks.remove(&number) else { return };
+        let Some(block) = self.state.demand_blocks.remove(&number, self.changes) else { return };
         let pool = (block.va, block.license);
         let index = &mut self.state.index.demands.blocks;
         let rest = index.remove(&pool).map(|numbers| numbers.without(&number));
         index.extend(rest.filter(|rest| !rest.is_empty()).map(|rest| (pool, rest)));
-        self.changes.insert(RecordKey::DemandBlock(number));
     }
 }

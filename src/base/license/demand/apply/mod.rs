@@ -11,7 +11,7 @@ use crate::basics::{
     RefusedLicense, VirtualAccountId, inputs,
 };
 use crate::products::Instance;
-use crate::state::{Apply, Done, Outcome, RecordKey};
+use crate::state::{Apply, Done, Outcome};
 use crate::terms::License;
 use std::sync::Arc;
 
@@ -198,15 +198,13 @@ impl Apply<'_> {
         self.remove_demand(&key);
         let added = self.state.index.demands.add(&demand);
         self.change_unmet(&demand, 0, added);
-        self.changes.insert(RecordKey::UnmetDemand(demand.va, demand.key.clone()));
-        self.state.unmet_demands.insert(key, Arc::new(demand));
+        self.state.unmet_demands.put(demand, self.changes);
     }
 
     pub fn remove_demand(&mut self, key: &DemandKey) {
-        let Some(demand) = self.state.unmet_demands.remove(key) else { return };
+        let Some(demand) = self.state.unmet_demands.remove(key, self.changes) else { return };
         let removed = self.state.index.demands.remove(&demand);
         self.change_unmet(&demand, removed, 0);
-        self.changes.insert(RecordKey::UnmetDemand(demand.va, demand.key.clone()));
     }
 
     fn change_unmet(&mut self, demand: &UnmetDemand, before: u64, after: u64) {
@@ -220,9 +218,8 @@ impl Apply<'_> {
     }
 
     pub fn totals(&mut self, (va, license): PoolKey) -> &mut DemandTotals {
-        self.changes.insert(RecordKey::DemandTotals(va, license));
-        let new = || Arc::new(DemandTotals { va, license, ..DemandTotals::default() });
-        Arc::make_mut(self.state.demand_totals.entry((va, license)).or_insert_with(new))
+        let new = || DemandTotals { va, license, ..DemandTotals::default() };
+        self.state.demand_totals.edit_or((va, license), new, self.changes)
     }
 
     /// Removes all records about the demand of a virtual account.
@@ -231,8 +228,7 @@ impl Apply<'_> {
             self.remove_demand(&key);
         }
         for license in Vec::from_iter(self.state.demand_totals(va).map(|totals| totals.license)) {
-            self.state.demand_totals.remove(&(va, license));
-            self.changes.insert(RecordKey::DemandTotals(va, license));
+            self.state.demand_totals.remove(&(va, license), self.changes);
         }
         let logs = self.state.index.demands.blocks.range((va, LicenseId(0))..=(va, LicenseId(u64::MAX)));
         for number in Vec::from_iter(logs.flat_map(|(_, numbers)| numbers).copied()) {
@@ -246,8 +242,7 @@ impl Apply<'_> {
         for (license, advice) in all.iter().cloned() {
             let account = self.state.license(license).and_then(|license| self.state.account(license.account));
             if account.is_some_and(|account| account.sync.outstanding.is_none()) {
-                self.state.sent_advice.insert(license, Arc::new(SentAdvice { license, advice }));
-                self.changes.insert(RecordKey::SentAdvice(license));
+                self.state.sent_advice.put(SentAdvice { license, advice }, self.changes);
             }
         }
         Ok(Outcome::Done)

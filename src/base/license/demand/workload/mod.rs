@@ -133,7 +133,7 @@ impl Workload {
     pub(crate) fn daily_peaks(&self) -> BTreeMap<u64, u64> {
         let mut replay = Replay::new(self, u64::MAX);
         let mut peaks = BTreeMap::new();
-        for request in &self.requests {
+        for request in self.requests.iter() {
             replay.advance(request.arrival);
             replay.serve(request, request.arrival);
             let peak = peaks.entry(request.arrival / Millis::DAY).or_default();
@@ -152,7 +152,7 @@ impl Workload {
     #[must_use]
     pub fn replay(&self, seats: u64) -> Estimate {
         let mut replay = Replay::new(self, seats);
-        for request in &self.requests {
+        for request in self.requests.iter() {
             replay.advance(request.arrival);
             if replay.queue.is_empty() && replay.fits(request) {
                 replay.serve(request, request.arrival);

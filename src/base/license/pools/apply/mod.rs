@@ -6,7 +6,7 @@ use super::{BOUNDARIES_PER_APPLY, Pool, SHORTAGE_GROWTH, UsageDay, UsageHistory,
 use crate::alerts::AlertKind;
 use crate::basics::{LicenseId, Millis, Reason, VirtualAccountId, refuse};
 use crate::history::Subject;
-use crate::state::{Apply, Done, Outcome, RecordKey, State};
+use crate::state::{Apply, Done, Outcome, State};
 use crate::terms::{Term, normal, quantity_at};
 use smallvec::smallvec;
 use std::sync::Arc;
@@ -83,8 +83,7 @@ impl Apply<'_> {
     /// Changes a pool, or creates it. [`Apply::settle_pools`] then updates everything that depends on it.
     pub fn change_pool(&mut self, va: VirtualAccountId, license: LicenseId, change: impl FnOnce(&mut Pool)) {
         let (key, now) = ((va, license), self.state.meta.expiry);
-        let pool = self.state.pools.entry(key).or_insert_with(|| Arc::new(Pool::empty(va, license, now)));
-        change(Arc::make_mut(pool));
+        change(self.state.pools.edit_or(key, || Pool::empty(va, license, now), self.changes));
         self.unsettled.push(key);
     }
 
@@ -92,11 +91,9 @@ impl Apply<'_> {
     pub fn substitute(&mut self, va: VirtualAccountId, group: &[LicenseId]) {
         let net = net_loans(&self.state.loans_among(va, group));
         for license in group {
-            let Some(pool) = self.state.pools.get_mut(&(va, *license)) else { continue };
             let substitution = net.get(license).copied().unwrap_or_default();
-            if pool.substitution != substitution {
-                Arc::make_mut(pool).substitution = substitution;
-                self.unsettled.push((va, *license));
+            if self.state.pool(va, *license).is_some_and(|pool| pool.substitution != substitution) {
+                self.change_pool(va, *license, |pool| pool.substitution = substitution);
             }
         }
     }
@@ -153,8 +150,7 @@ impl Apply<'_> {
         let key = (va, license);
         let (counts_shortages, follows_growth) = (self.state.has_policies(), self.state.has_orders());
         let since = self.shortage_began(va, license);
-        let Some(held) = self.state.pools.get_mut(&key) else { return };
-        let pool = Arc::make_mut(held);
+        let Some(pool) = self.state.pools.edit(&key, self.changes) else { return };
         let was_out = pool.out_of_compliance_since.is_some();
         if pool.shortage() == 0 {
             (pool.out_of_compliance_since, pool.over_used, pool.others_complied) = (None, 0, Millis(0));
@@ -167,14 +163,13 @@ impl Apply<'_> {
         }
         let grown = follows_growth && pool.note_growth() && was_out;
         let over = pool.note_usage(self.now.0 / Millis::DAY);
-        let pool = held.clone();
+        let pool = self.state.pools[&key].clone();
         let mut last = None;
         if pool.is_empty() {
-            self.state.pools.remove(&key);
+            self.state.pools.remove(&key, self.changes);
             last = pool.last_day;
         }
         over.into_iter().chain(last).for_each(|day| self.keep_usage(key, day));
-        self.changes.insert(RecordKey::Pool(va, license));
         if was_out || pool.out_of_compliance_since.is_some() {
             self.alert_shortage(&pool);
             self.short.push(key);
@@ -187,18 +182,17 @@ impl Apply<'_> {
     /// Updates [`Pool::others_complied`] after a command. During a command, the over-use is not counted yet.
     pub fn date_shortages(&mut self) {
         for key in std::mem::take(&mut self.short) {
-            let Some(pool) = self.state.pools.get_mut(&key).filter(|pool| pool.shortage() > 0) else { continue };
+            let Some(pool) = self.state.pools.edit(&key, self.changes).filter(|pool| pool.shortage() > 0) else {
+                continue;
+            };
             let until = if pool.is_short_for(None) { pool.others_complied.min(self.now) } else { Millis(u64::MAX) };
-            Arc::make_mut(pool).others_complied = until;
+            pool.others_complied = until;
         }
     }
 
     /// Stores the usage of a day in the history, when the day is over or the pool is removed.
     fn keep_usage(&mut self, (va, license): (VirtualAccountId, LicenseId), day: UsageDay) {
-        let history = self.state.usage.entry((va, license));
-        let history = history.or_insert_with(|| Arc::new(UsageHistory::new(va, license)));
-        Arc::make_mut(history).add(day);
-        self.changes.insert(RecordKey::Usage(va, license));
+        self.state.usage.edit_or((va, license), || UsageHistory::new(va, license), self.changes).add(day);
     }
 
     /// Transfers a purchased quantity with its dates. See [`State::split_terms`].

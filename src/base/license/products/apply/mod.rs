@@ -12,7 +12,7 @@ use crate::basics::{
 };
 use crate::history::{Severity, Subject};
 use crate::seats::Claim;
-use crate::state::{Apply, Done, Outcome, RecordKey};
+use crate::state::{Apply, Done, Outcome};
 use copies::copies_alert_key;
 use std::sync::Arc;
 
@@ -48,9 +48,8 @@ impl Apply<'_> {
         self.state.index.remove_instance(account, &old);
         self.state.index.add_instance(account, &moved);
         let moved = Arc::new(moved);
-        self.state.instances.insert(id, moved.clone());
+        self.state.instances.put(moved.clone(), self.changes);
         self.follow_faults(Some(&old), Some(&moved));
-        self.changes.insert(RecordKey::Instance(id));
         self.regroup_instance(id);
         self.transfer_demands(&old, to);
         self.change_va(old.va, |va| va.instances -= 1);
@@ -115,9 +114,8 @@ impl Apply<'_> {
         {
             self.sum_seats(&old, &mut instance);
         }
-        let (id, new) = (instance.id, Arc::new(instance));
-        self.changes.insert(RecordKey::Instance(id));
-        if let Some(old) = self.state.instances.insert(id, new.clone()) {
+        let new = Arc::new(instance);
+        if let Some(old) = self.state.instances.put(new.clone(), self.changes) {
             self.state.index.move_instance(&old, &new);
             self.follow_faults(Some(&old), Some(&new));
         }
@@ -136,8 +134,7 @@ impl Apply<'_> {
         reason: RevocationReason,
         unaware: bool,
     ) -> Option<Arc<Instance>> {
-        let instance = self.state.instances.remove(&id)?;
-        self.changes.insert(RecordKey::Instance(id));
+        let instance = self.state.instances.remove(&id, self.changes)?;
         self.drop_alert(&AlertKey { kind: AlertKind::DeviceClaimed, source: format!("instance {id}") });
         self.drop_alert(&copies_alert_key(id));
 

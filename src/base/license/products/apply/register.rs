@@ -12,7 +12,7 @@ use crate::products::{
     Device, IdCertificate, Instance, MAX_CLAIMS, MAX_INSTANCES, Readmitted, Registered, RevocationReason, Udi,
     check_certificate, check_udi, instance_name,
 };
-use crate::state::{Apply, Done, Outcome, RecordKey};
+use crate::state::{Apply, Done, Outcome};
 use crate::tokens::Token;
 use smallvec::smallvec;
 use std::sync::Arc;
@@ -123,8 +123,7 @@ impl Apply<'_> {
         self.check_room()?;
         // No token has the id 0.
         let registered = self.admit(va, account, TokenId(0), false, &newcomer, None);
-        self.state.readmitted.insert(*former, Arc::new(Readmitted { former: *former }));
-        self.changes.insert(RecordKey::Readmitted(*former));
+        self.state.readmitted.put(Readmitted { former: *former }, self.changes);
         let message = format!(
             "{}, which had registered after the backup as instance {former}, is instance {} now.",
             newcomer.name(),
@@ -255,8 +254,7 @@ impl Apply<'_> {
         let new = Instance { devices: some_devices(devices), ..(*old).clone() };
         self.state.index.remove_instance(account, &old);
         self.state.index.add_instance(account, &new);
-        self.state.instances.insert(id, Arc::new(new));
-        self.changes.insert(RecordKey::Instance(id));
+        self.state.instances.put(new, self.changes);
     }
 
     fn check_room(&self) -> Result<(), Refusal> {
@@ -307,9 +305,8 @@ impl Apply<'_> {
         }
         self.state.index.add_instance(account, &instance);
         let instance = Arc::new(instance);
-        self.state.instances.insert(id, instance.clone());
+        self.state.instances.put(instance.clone(), self.changes);
         self.follow_faults(None, Some(&instance));
-        self.changes.insert(RecordKey::Instance(id));
         self.change_va(va, |va| va.instances += 1);
         self.change_account(account, |a| a.instances += 1);
         let certificate = newcomer.certificate.clone();

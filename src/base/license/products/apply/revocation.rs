@@ -5,8 +5,7 @@ use crate::products::{
     IdCertificate, MAX_REVOKED, REVOKED_BLOCK, REVOKED_BLOCKS_PER_APPLY, Revocation, RevocationList, RevocationReason,
     RevokedBlock,
 };
-use crate::state::{Apply, Done, Outcome, RecordKey};
-use std::sync::Arc;
+use crate::state::{Apply, Done, Outcome};
 
 impl Apply<'_> {
     /// Records that a certificate was revoked. If there are too many, those that end first are removed.
@@ -24,24 +23,23 @@ impl Apply<'_> {
         };
         let key = (day, block);
         if !self.state.revoked.contains_key(&key) && self.state.revoked.len() >= MAX_REVOKED / REVOKED_BLOCK {
-            self.drop_revoked_block();
+            self.state.revoked.remove_first(self.changes);
         }
         let revocation = Revocation { serial: certificate.serial, account, at: self.now, reason };
-        let empty = || Arc::new(RevokedBlock { day, block, revoked: Vec::new() });
-        Arc::make_mut(self.state.revoked.entry(key).or_insert_with(empty)).revoked.push(revocation);
-        self.changes.insert(RecordKey::Revoked(day, block));
+        let empty = || RevokedBlock { day, block, revoked: Vec::new() };
+        self.state.revoked.edit_or(key, empty, self.changes).revoked.push(revocation);
     }
 
     /// Issues the next list. A repeated command with the same number changes nothing.
     pub fn issue_revocation_list(&mut self, number: u64) -> Done {
-        let list = self.state.revocation_list;
+        let list = self.state.revocation_list();
         if number > list.number + 1 {
             let message = format!("The next revocation list is number {}, not {number}.", list.number + 1);
             return Err(refuse(Reason::Invalid, message));
         }
         if number == list.number + 1 {
-            self.state.revocation_list = RevocationList { number, issued: self.now, before: list.issued };
-            self.changes.insert(RecordKey::RevocationList);
+            let next = RevocationList { number, issued: self.now, before: list.issued };
+            *self.state.revocation_list.edit(self.changes) = next;
         }
         Ok(Outcome::Done)
     }
@@ -53,14 +51,7 @@ impl Apply<'_> {
             if !self.state.revocation_list.over(day) {
                 break;
             }
-            self.drop_revoked_block();
-        }
-    }
-
-    fn drop_revoked_block(&mut self) {
-        if let Some(&((day, block), _)) = self.state.revoked.get_min() {
-            self.state.revoked.remove(&(day, block));
-            self.changes.insert(RecordKey::Revoked(day, block));
+            self.state.revoked.remove_first(self.changes);
         }
     }
 }

@@ -8,7 +8,7 @@ use crate::basics::{InstanceId, LicenseId, Millis};
 use crate::history::Subject;
 use crate::products::Instance;
 use crate::seats::SeatUse;
-use crate::state::{Apply, Done, Outcome, RecordKey};
+use crate::state::{Apply, Done, Outcome};
 use std::sync::Arc;
 
 impl Apply<'_> {
@@ -28,13 +28,10 @@ impl Apply<'_> {
         if before == parts && (parts.is_empty() || state.waits_separately(id) == separately) {
             return;
         }
-        self.changes.insert(RecordKey::Waiter(id));
-        if let Some(waiter) = state.waiters.remove(&id) {
+        if let Some(waiter) = state.waiters.remove(&id, self.changes) {
             state.index.queues.remove(&waiter, &before);
         }
-        if state.separate_waits.remove(&id).is_some() || separately {
-            self.changes.insert(RecordKey::SeparateWait(id));
-        }
+        state.separate_waits.remove(&id, self.changes);
         let first = parts.iter().min_by_key(|part| part.ticket);
         state.index.holdings.set_waiting(id, state.instances.get(&id).map(Arc::as_ref), first.map(|_| separately));
         let Some(&WaitPart { ticket, since, .. }) = first else { return };
@@ -45,9 +42,9 @@ impl Apply<'_> {
         let lease_seconds = leases.fold(*PLACE_SECONDS.end(), u64::min).max(*PLACE_SECONDS.start());
         let waiter = Waiter { instance: id, va: instance.va, ticket, since, counts, lease_seconds };
         state.index.queues.add(&waiter, parts);
-        state.waiters.insert(id, Arc::new(waiter));
+        state.waiters.put(waiter, self.changes);
         if separately {
-            state.separate_waits.insert(id, Arc::new(SeparateWait { instance: id, parts: parts.to_vec() }));
+            state.separate_waits.put(SeparateWait { instance: id, parts: parts.to_vec() }, self.changes);
         }
     }
 

@@ -6,9 +6,8 @@ use crate::history::Subject;
 use crate::products::{Counts, Instance, LastAnswer, LastRequest, Sender, Udi};
 use crate::queue::PastWait;
 use crate::queue::limits::{MAX_RETIRED_WAITS, PAST_WAIT_LIFE};
-use crate::state::{Apply, Done, Outcome, RecordKey};
+use crate::state::{Apply, Done, Outcome};
 use crate::terms::OverUse;
-use std::sync::Arc;
 
 impl Apply<'_> {
     pub fn cancel_wait(&mut self, id: InstanceId) -> Done {
@@ -94,9 +93,8 @@ impl Apply<'_> {
     }
 
     pub fn forget_past_wait(&mut self, account: AccountId, udi: &Udi) {
-        if let Some(past) = self.state.past_waits.remove(&(account, udi.clone())) {
+        if let Some(past) = self.state.past_waits.remove(&(account, udi.clone()), self.changes) {
             past.expiry_key().map(|key| self.state.index.past_wait_ends.remove(&key));
-            self.changes.insert(RecordKey::PastWait(account, udi.clone()));
         }
     }
 
@@ -115,9 +113,8 @@ impl Apply<'_> {
         }
         self.forget_past_wait(past.account, &past.udi);
         if !past.awaited.is_empty() || !past.cancelled.is_empty() {
-            self.changes.insert(RecordKey::PastWait(past.account, past.udi.clone()));
             self.state.index.past_wait_ends.extend(past.expiry_key());
-            self.state.past_waits.insert(key, Arc::new(past));
+            self.state.past_waits.put(past, self.changes);
         }
     }
 }

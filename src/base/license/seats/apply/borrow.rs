@@ -11,9 +11,8 @@ use crate::basics::{
 use crate::history::Severity;
 use crate::products::{Instance, Sender};
 use crate::seats::{BORROW_MARGIN, Seat, Unreturned};
-use crate::state::{Apply, RecordKey};
+use crate::state::Apply;
 use crate::terms::{License, OverUse};
-use std::sync::Arc;
 
 /// The denial of a borrower whose seats a waiter needs.
 pub(crate) const AWAITED: Denial = Denial::Unavailable { free: 0, cause: Cause::NeededByWaiter };
@@ -120,8 +119,7 @@ impl Apply<'_> {
             let kept =
                 Unreturned { until, instance: rest.id, license, product, held_back: borrowed(license).is_none() };
             self.state.index.add_unreturned(&kept);
-            self.state.unreturned.insert((until, rest.id, license), Arc::new(kept));
-            self.changes.insert(RecordKey::Unreturned(until, rest.id, license));
+            self.state.unreturned.put(kept, self.changes);
         }
     }
 
@@ -172,8 +170,7 @@ impl Apply<'_> {
     }
 
     pub fn free_unreturned(&mut self, key: (Millis, InstanceId, LicenseId)) {
-        let Some(kept) = self.state.unreturned.remove(&key) else { return };
-        self.changes.insert(RecordKey::Unreturned(key.0, key.1, key.2));
+        let Some(kept) = self.state.unreturned.remove(&key, self.changes) else { return };
         self.state.index.remove_unreturned(&kept);
         self.give_back(&kept.product);
     }

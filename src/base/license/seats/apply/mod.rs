@@ -12,9 +12,8 @@ use crate::basics::{Denial, InstanceId, LicenseId, Millis, Reason, refuse};
 use crate::history::{Severity, Subject};
 use crate::pools::MAX_USAGE_DAYS;
 use crate::products::{Instance, RevocationReason, Sender};
-use crate::state::{Apply, Done, Outcome, RecordKey};
+use crate::state::{Apply, Done, Outcome};
 use crate::terms::{License, OverUse, Policy};
-use std::sync::Arc;
 
 /// How many seats of a license a product says that it holds.
 pub(crate) fn still_held(license: &License, sender: &Sender) -> u64 {
@@ -206,10 +205,8 @@ impl Apply<'_> {
         {
             more.names = ("*".into(), "*".into());
         }
-        self.changes.insert(RecordKey::SeatUse(day, va, license, more.names.clone()));
-        sums.entry((day, va, license, more.names.clone()))
-            .and_modify(|sum| Arc::make_mut(sum).add(&more))
-            .or_insert_with(|| Arc::new(more));
+        let none = || SeatUse { day, va, license, names: more.names.clone(), ..SeatUse::default() };
+        sums.edit_or((day, va, license, more.names.clone()), none, self.changes).add(&more);
         self.forget_seat_use();
     }
 
@@ -217,10 +214,7 @@ impl Apply<'_> {
     pub fn forget_seat_use(&mut self) -> bool {
         let first_day = (self.state.meta.expiry.0 / Millis::DAY).saturating_sub(MAX_USAGE_DAYS as u64);
         let sums = &mut self.state.seat_use;
-        let oldest = sums.get_min().filter(|(_, sum)| sum.day < first_day || sums.len() > MAX_SEAT_SUMS);
-        let Some((key, _)) = oldest.cloned() else { return false };
-        sums.remove(&key);
-        self.changes.insert(RecordKey::SeatUse(key.0, key.1, key.2, key.3));
-        true
+        let is_due = sums.get_min().is_some_and(|(_, sum)| sum.day < first_day || sums.len() > MAX_SEAT_SUMS);
+        is_due && sums.remove_first(self.changes).is_some()
     }
 }

@@ -8,7 +8,7 @@ use super::{LIVES, MAX_MEMBERS, MAX_NAMED_SETTINGS, MAX_ROLE_CHANGES, Member, Re
 use crate::access::{Role, User};
 use crate::basics::{MAX_NAME, MAX_TEXT, Reason, VendorId, inputs, refuse};
 use crate::history::Severity;
-use crate::state::{Apply, Done, Outcome, RecordKey};
+use crate::state::{Apply, Done, Outcome};
 use std::sync::Arc;
 
 impl Apply<'_> {
@@ -26,7 +26,7 @@ impl Apply<'_> {
         self.state.meta.incarnation_since = self.now;
         self.store_user(User { created: self.now, password_changed: self.now, totp: None, ..administrator.clone() });
         // So that images and snapshots have every record from the beginning.
-        self.changes.insert(RecordKey::Settings);
+        self.edit_settings();
         let message = format!("Server {server_uid} was initialised by \"{}\".", administrator.name);
         self.event(Severity::Informational, None, "initialized", message);
         Ok(Outcome::Done)
@@ -47,14 +47,13 @@ impl Apply<'_> {
         if let Some(login) = &settings.proxy_login {
             self.check_sealed("login of the proxy", login)?;
         }
-        if *self.state.settings != *settings {
+        if self.state.settings() != settings {
             let lead = self.state.settings.licenses_expiring_days;
-            self.state.settings = Arc::new(settings.clone());
+            self.edit_settings().clone_from(settings);
             self.follow_domains();
             if lead != settings.licenses_expiring_days {
                 self.watch_terms_anew();
             }
-            self.changes.insert(RecordKey::Settings);
             self.event(Severity::Informational, None, "settings-changed", "The settings were changed.".into());
         }
         Ok(Outcome::Done)
@@ -67,13 +66,9 @@ impl Apply<'_> {
         }
         self.state.meta.resumed_at = self.now;
         let change = RoleChange { at: self.now, term, node_id, cause: cause.to_owned(), planned, gap_ms };
-        self.state.role_changes.insert((self.now, term), Arc::new(change));
-        self.changes.insert(RecordKey::RoleChange(self.now, term));
-        if self.state.role_changes.len() > MAX_ROLE_CHANGES
-            && let Some(&((at, term), _)) = self.state.role_changes.get_min()
-        {
-            self.state.role_changes.remove(&(at, term));
-            self.changes.insert(RecordKey::RoleChange(at, term));
+        self.state.role_changes.put(change, self.changes);
+        if self.state.role_changes.len() > MAX_ROLE_CHANGES {
+            self.state.role_changes.remove_first(self.changes);
         }
         let name = self.state.member(node_id).map_or_else(|| format!("Node {node_id}"), |m| m.name.clone());
         self.event(Severity::Informational, None, "active-changed", format!("{name} is active: {cause}."));
@@ -84,8 +79,7 @@ impl Apply<'_> {
         let Some(change) = self.state.role_changes().find(|change| change.term == term).cloned() else {
             return Err(refuse(Reason::NotFound, format!("No node became active in term {term}.")));
         };
-        self.changes.insert(RecordKey::RoleChange(change.at, term));
-        self.state.role_changes.insert((change.at, term), Arc::new(RoleChange { gap_ms, ..change }));
+        self.state.role_changes.put(RoleChange { gap_ms, ..change }, self.changes);
         Ok(Outcome::Done)
     }
 
@@ -162,21 +156,18 @@ impl Apply<'_> {
             let message = format!("{} joined as node {id}.", member.name);
             self.event(Severity::Informational, None, "member-joined", message);
         }
-        self.state.members.insert(id, Arc::new(Member { joined, key_hash, ..member.clone() }));
-        self.changes.insert(RecordKey::Member(id));
+        self.state.members.put(Member { joined, key_hash, ..member.clone() }, self.changes);
         Ok(Outcome::Done)
     }
 
     pub fn retire_member(&mut self, node_id: u64) -> Done {
-        let Some(member) = self.state.members.get_mut(&node_id) else {
+        let Some(member) = self.state.members.edit(&node_id, self.changes) else {
             return Err(refuse(Reason::NotFound, format!("There is no node {node_id}.")));
         };
         if !member.is_retired() {
-            let member = Arc::make_mut(member);
             member.retired = Some(Retirement { at: self.now, by: inputs::cut(self.actor, MAX_NAME).to_owned() });
             let message = format!("{} (node {node_id}) was retired.", member.name);
             let had_keys = !member.witness;
-            self.changes.insert(RecordKey::Member(node_id));
             self.event(Severity::Minor, None, "member-retired", message);
             if had_keys {
                 self.want_new_keys()?;
@@ -194,10 +185,13 @@ impl Apply<'_> {
             self.retire_member(other)?;
         }
         if !self.state.settings.vip.is_empty() {
-            Arc::make_mut(&mut self.state.settings).vip.clear();
-            self.changes.insert(RecordKey::Settings);
+            self.edit_settings().vip.clear();
         }
         self.begin_life();
         Ok(Outcome::Done)
+    }
+
+    pub fn edit_settings(&mut self) -> &mut Settings {
+        Arc::make_mut(self.state.settings.edit(self.changes))
     }
 }

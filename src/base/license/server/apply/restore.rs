@@ -1,13 +1,12 @@
 //! The first state of a restored server.
 
-use crate::alerts::AlertKind;
+use crate::alerts::{AlertKey, AlertKind};
 use crate::basics::{Millis, Reason, refuse};
 use crate::history::Severity;
 use crate::server::{
-    LIVES, MAX_RESTORES_KEPT, Member, Meta, RESTORE_MARK_SHIFT, RESTORED_IDS, RESTORED_LISTS, RESTORED_TERMS,
+    LIVES, MAX_RESTORES_KEPT, Member, RESTORE_MARK_SHIFT, RESTORED_IDS, RESTORED_LISTS, RESTORED_TERMS,
 };
-use crate::state::{Apply, Changes, Done, Outcome, RecordKey, State};
-use std::sync::Arc;
+use crate::state::{Apply, Changes, Done, Outcome, State};
 
 impl State {
     /// Turns this state into the state of another server: a new incarnation, only the restoring node as a member, no
@@ -18,61 +17,62 @@ impl State {
     /// the same backup. `member` is the restoring node.
     #[must_use]
     pub fn restored(mut self, at: Millis, mark: u64, member: Member) -> Self {
-        let Meta { now, incarnation, last_batch: (term, ..), .. } = self.meta;
-        let now = now.max(at);
-        (self.meta.now, self.meta.expiry, self.meta.clock_ahead) = (now, now, 0);
-        self.skip(RESTORED_IDS);
-        self.meta.last_batch = (term + RESTORED_TERMS, 0, 0);
-        self.meta.incarnation = mark << RESTORE_MARK_SHIFT | incarnation & LIVES;
-        let about_nodes = |kind| {
-            use AlertKind::{ClockSkew, ClusterDegraded, Conflict, DiskSpace, WitnessLost};
-            matches!(kind, ClusterDegraded | WitnessLost | DiskSpace | ClockSkew | Conflict)
-        };
-        self.alerts = self.alerts.into_iter().filter(|(key, _)| !about_nodes(key.kind)).collect();
-        self.role_changes.clear();
-        let settings = Arc::make_mut(&mut self.settings);
-        let mut addresses = settings.vip.iter().chain(self.members.values().map(|member| &member.public_address));
-        if addresses.any(|address| *address == settings.host_common_name) {
-            settings.host_common_name.clone_from(&member.public_address);
-        }
-        settings.vip.clear();
-        let message = format!("This server was restored from a backup, on {}; later changes are missing.", member.name);
-        self.members.clear();
-        self.members.insert(member.node_id, Arc::new(Member { joined: now, ..member }));
-        let mut changes = Changes::new();
-        let mut apply = Apply::new(&mut self, &mut changes, "restore", now);
-        apply.end_sessions();
-        apply.forget_seats();
-        apply.audit("restore", &message);
-        apply.event(Severity::Major, None, "restored", message);
-        apply.begin_life();
-        apply.date_shortages();
+        let now = self.meta.now.max(at);
+        Apply::new(&mut self, &mut Changes::new(), "restore", now).restore(mark, member);
         self
     }
 }
 
-impl State {
-    /// Skips ids that another server, or another part of this one, may have used.
-    fn skip(&mut self, ids: u64) {
-        let lost = (self.meta.last_id, self.meta.last_id + ids);
-        self.meta.last_id = lost.1;
-        self.meta.lost_ids.push(lost);
-        if self.meta.lost_ids.len() > MAX_RESTORES_KEPT {
-            self.meta.lost_ids.remove(0);
-        }
-        self.revocation_list.number += RESTORED_LISTS;
-    }
-}
-
 impl Apply<'_> {
+    fn restore(&mut self, mark: u64, member: Member) {
+        self.skip(RESTORED_IDS);
+        let meta = &mut self.state.meta;
+        (meta.now, meta.expiry, meta.clock_ahead) = (self.now, self.now, 0);
+        meta.last_batch = (meta.last_batch.0 + RESTORED_TERMS, 0, 0);
+        meta.incarnation = mark << RESTORE_MARK_SHIFT | meta.incarnation & LIVES;
+        let about_nodes = |key: &&AlertKey| {
+            use AlertKind::{ClockSkew, ClusterDegraded, Conflict, DiskSpace, WitnessLost};
+            matches!(key.kind, ClusterDegraded | WitnessLost | DiskSpace | ClockSkew | Conflict)
+        };
+        for key in Vec::from_iter(self.state.alerts.keys().filter(about_nodes).cloned()) {
+            self.state.alerts.remove(&key, self.changes);
+        }
+        while self.state.role_changes.remove_first(self.changes).is_some() {}
+        let mut addresses = std::mem::take(&mut self.edit_settings().vip);
+        while let Some(former) = self.state.members.remove_first(self.changes) {
+            addresses.push(former.public_address.clone());
+        }
+        if addresses.contains(&self.state.settings.host_common_name) {
+            self.edit_settings().host_common_name.clone_from(&member.public_address);
+        }
+        let message = format!("This server was restored from a backup, on {}; later changes are missing.", member.name);
+        self.state.members.put(Member { joined: self.now, ..member }, self.changes);
+        self.end_sessions();
+        self.forget_seats();
+        self.audit("restore", &message);
+        self.event(Severity::Major, None, "restored", message);
+        self.begin_life();
+        self.date_shortages();
+    }
+
     pub fn skip_ids(&mut self, ids: u64) -> Done {
         if ids == 0 || ids > 2 * RESTORED_IDS {
             return Err(refuse(Reason::Invalid, format!("1 to {} ids can be skipped.", 2 * RESTORED_IDS)));
         }
-        self.state.skip(ids);
+        self.skip(ids);
         self.forget_seats();
-        self.changes.insert(RecordKey::RevocationList);
         Ok(Outcome::Done)
+    }
+
+    /// Skips ids that another server, or another part of this one, may have used.
+    fn skip(&mut self, ids: u64) {
+        let meta = &mut self.state.meta;
+        meta.lost_ids.push((meta.last_id, meta.last_id + ids));
+        meta.last_id += ids;
+        if meta.lost_ids.len() > MAX_RESTORES_KEPT {
+            meta.lost_ids.remove(0);
+        }
+        self.state.revocation_list.edit(self.changes).number += RESTORED_LISTS;
     }
 }
 
@@ -80,7 +80,7 @@ impl Apply<'_> {
 mod tests {
     use super::*;
     use crate::access::{Role, User};
-    use crate::alerts::{Alert, AlertKey};
+    use crate::alerts::Alert;
     use crate::basics::InstanceId;
     use crate::command::{Command, Request, Stamp};
     use crate::secrets::Sealed;

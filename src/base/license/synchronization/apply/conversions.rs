@@ -1,9 +1,8 @@
 //! Old licenses: central first says what each one becomes, and converts it after an administrator has confirmed that.
 
 use crate::basics::{AccountId, Digest32, MAX_MESSAGE, MAX_TEXT, Reason, Refusal, inputs, refuse};
-use crate::state::{Apply, Done, Outcome, RecordKey};
+use crate::state::{Apply, Done, Outcome};
 use crate::synchronization::{CONVERSIONS_AT_ONCE, Conversion, ConversionStatus, MAX_CONVERSIONS, Verdict};
-use std::sync::Arc;
 
 impl Apply<'_> {
     pub fn check_old_licenses(&mut self, account: AccountId, old: &[(Digest32, String)]) -> Done {
@@ -74,16 +73,13 @@ impl Apply<'_> {
     }
 
     fn put_conversion(&mut self, conversion: Conversion) {
-        let Conversion { account, old, .. } = conversion;
         if conversion.verdict.status.question().is_some() {
-            self.change_account(account, |account| account.sync.backlog = true);
+            self.change_account(conversion.account, |account| account.sync.backlog = true);
         }
-        self.state.conversions.insert((account, old), Arc::new(Conversion { changed: self.now, ..conversion }));
-        self.changes.insert(RecordKey::Conversion(account, old));
+        self.state.conversions.put(Conversion { changed: self.now, ..conversion }, self.changes);
     }
 
     pub fn drop_conversion(&mut self, account: AccountId, old: Digest32) {
-        self.state.conversions.remove(&(account, old));
-        self.changes.insert(RecordKey::Conversion(account, old));
+        self.state.conversions.remove(&(account, old), self.changes);
     }
 }

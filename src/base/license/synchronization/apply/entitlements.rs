@@ -5,7 +5,7 @@ use crate::alerts::AlertKind;
 use crate::basics::{AccountId, LicenseId, Millis, Reason, Refusal, VirtualAccountId, inputs, refuse};
 use crate::command::Command;
 use crate::pools::substitution_groups;
-use crate::state::{Apply, Done, Outcome, RecordKey};
+use crate::state::{Apply, Done, Outcome};
 use crate::synchronization::SYNC_DUE;
 use crate::terms::{
     Entitlement, License, MAX_LICENSES_PER_ACCOUNT, MAX_OPEN_TERMS, MAX_TERMS, Proofs, Term, check_entitlements,
@@ -93,8 +93,7 @@ impl Apply<'_> {
         if known.as_ref() != Some(&license) {
             license.revision += u64::from(self.state.has_orders());
             self.state.index.licenses.entry(account).or_default().insert(license.tag.clone(), license.id);
-            self.changes.insert(RecordKey::License(license.id));
-            self.state.licenses.insert(license.id, Arc::new(license));
+            self.state.licenses.put(license, self.changes);
         }
     }
 
