@@ -15,9 +15,8 @@ impl State {
     /// Whether a virtual account has, will have or uses a license. For [`LicenseId::ALL`], any license counts.
     #[must_use]
     pub fn has_license(&self, va: VirtualAccountId, license: LicenseId) -> bool {
-        let is_live = |pool: &Pool| {
-            pool.in_use > 0 || self.most_usable(pool) > 0 || pool.terms.iter().any(|term| term.start > pool.evaluated)
-        };
+        let is_live =
+            |pool: &Pool| pool.in_use > 0 || self.most_usable(pool) > 0 || pool.next_start(pool.evaluated).is_some();
         if license == LicenseId::ALL {
             return self.pools(va).any(is_live);
         }

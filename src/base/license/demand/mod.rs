@@ -275,6 +275,15 @@ impl State {
         let ids: BTreeSet<_> = self.pools(va).map(|pool| pool.license).chain(denied).collect();
         ids.into_iter().filter_map(|id| self.license(id)).filter(move |license| self.denies_every_start(va, license))
     }
+
+    /// Whether a checkout of this license is denied even while nothing is in use.
+    pub(crate) fn offers_nothing(&self, va: VirtualAccountId, license: &License) -> bool {
+        if self.serving_pools(va, license.id).any(|pool| self.usable(pool, license) > 0) {
+            return false;
+        }
+        // Only the default policy grants overage from the terms of another virtual account, and not to a waiter.
+        license.policy.ends() || license.policy.lease_seconds > 0 || self.denial_by_term(va, license).is_some()
+    }
 }
 
 impl License {

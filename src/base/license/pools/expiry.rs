@@ -2,6 +2,7 @@
 
 use super::{LICENSES_EXPIRED_SHOWN, Pool};
 use crate::basics::{LicenseId, Millis, VirtualAccountId};
+use crate::frozen::version_6;
 use crate::state::{Index, State};
 use crate::terms::{MAX_GRACE_DAYS, Term};
 
@@ -20,19 +21,16 @@ impl State {
     /// The next time at which the terms of a pool have an effect. It does not depend on the policy, which can change
     /// while the pool is in the index.
     pub(crate) fn next_boundary(&self, pool: &Pool) -> Option<Millis> {
-        let regular = pool.next_boundary(self.settings.licenses_expiring());
         if !self.has_pool_grace() {
-            return regular;
+            return version_6::next_boundary(self, pool);
         }
-        let extra = pool.terms.iter().filter_map(|term| term.end).filter_map(|end| {
-            let Some(passed) = pool.evaluated.0.checked_sub(end.0) else {
-                return Some(Millis(end.0.saturating_sub(NOTICE))).filter(|at| *at > pool.evaluated);
-            };
-            // A grace period has whole days.
-            let has_lapsed = passed < LONGEST_SHOWN && pool.purchased_before(end) > pool.purchased;
-            has_lapsed.then(|| end.plus((passed / Millis::DAY + 1) * Millis::DAY))
-        });
-        extra.chain(regular).min()
+        let lead = self.settings.licenses_expiring();
+        let before = |end: Millis| [lead, NOTICE].map(|lead| Millis(end.0.saturating_sub(lead)));
+        let fixed = pool.ends().flat_map(|end| before(end).into_iter().chain([end, end.plus(LICENSES_EXPIRED_SHOWN)]));
+        // A grace period has whole days.
+        let next_day = |end: Millis| end.plus(((pool.evaluated.0 - end.0) / Millis::DAY + 1) * Millis::DAY);
+        let daily = pool.past_losses(LONGEST_SHOWN).map(|(end, _)| next_day(end));
+        fixed.filter(|at| *at > pool.evaluated).chain(daily).chain(pool.next_start(pool.evaluated)).min()
     }
 
     /// The next end of a term that deserves an alert, and how many licenses it takes away.
@@ -41,20 +39,16 @@ impl State {
         if !self.has_pool_grace() {
             return pool.expiring(lead);
         }
-        let ends = pool.terms.iter().filter_map(|term| term.end);
-        let soon = ends.filter(|end| *end > pool.evaluated && *end <= pool.evaluated.plus(lead));
-        let losses = soon.map(|end| (end, pool.purchased_before(end).saturating_sub(pool.purchased_at(end))));
         let is_due = |end: Millis| self.short_lead(pool, end).is_none_or(|lead| end <= pool.evaluated.plus(lead));
-        losses.filter(|&(end, fewer)| fewer > 0 && is_due(end) && !self.is_harmless(pool, end)).min()
+        pool.coming_losses(lead).filter(|&(end, _)| is_due(end) && !self.is_harmless(pool, end)).min()
     }
 
     /// The lead for a monthly subscription, whose next end is always near. Once it has been renewed, the alert at the
     /// start of its grace period is warning enough.
     fn short_lead(&self, pool: &Pool, end: Millis) -> Option<u64> {
-        let first = pool.terms.iter().filter(|term| term.end == Some(end)).min_by_key(|term| term.start)?;
+        let first = pool.ending_at(end).min_by_key(|term| term.start)?;
         let length = end.0.saturating_sub(first.start.0);
-        let is_earlier = |term: &Term| term.series == first.series && term.end.is_some_and(|end| end <= first.start);
-        if length <= *MONTH.end() && pool.terms.iter().any(is_earlier) {
+        if length <= *MONTH.end() && pool.is_renewal(first) {
             return Some(if self.grace_of(pool) >= NOTICE { 0 } else { NOTICE });
         }
         MONTH.contains(&length).then_some(NOTICE)
@@ -67,10 +61,7 @@ impl State {
         }
         let after_grace = if pool.purchased == 0 { SHOWN_AFTER_GRACE } else { 0 };
         let shown = LICENSES_EXPIRED_SHOWN.max(self.grace_of(pool) + after_grace).min(LONGEST_SHOWN);
-        let ends = pool.terms.iter().filter_map(|term| term.end);
-        let news = ends.filter(|end| *end <= pool.evaluated && pool.evaluated < end.plus(shown));
-        let losses = news.map(|end| (end, pool.purchased_before(end).saturating_sub(pool.purchased)));
-        losses.filter(|&(end, fewer)| fewer > 0 && !self.is_harmless(pool, end)).max()
+        pool.past_losses(shown).filter(|&(end, _)| !self.is_harmless(pool, end)).max()
     }
 
     pub(crate) fn grace_of(&self, pool: &Pool) -> u64 {
@@ -80,11 +71,9 @@ impl State {
     /// Whether an end only reduces subscriptions that go on, to a quantity that the recent use has not exceeded.
     fn is_harmless(&self, pool: &Pool, end: Millis) -> bool {
         let after = end.max(pool.evaluated);
-        let goes_on = |old: &Term| {
-            old.series != 0 && pool.terms.iter().any(|new| new.series == old.series && new.in_force(after))
-        };
+        let goes_on = |old: &Term| old.series != 0 && pool.continues(old.series, after);
         // The use of a pool does not show what it lends.
-        if !self.connected(pool.license).is_empty() || !pool.terms.iter().filter(|t| t.end == Some(end)).all(goes_on) {
+        if !self.connected(pool.license).is_empty() || !pool.ending_at(end).all(goes_on) {
             return false;
         }
         // Today's use can still change, and the alert changes only at an evaluation.

@@ -5,10 +5,9 @@
 //! are enough licenses again. If there are too few even without them, because licenses ended or were transferred, all
 //! products are.
 
-use super::Pool;
-use crate::basics::{AccountId, LicenseId, VirtualAccountId};
+use crate::basics::{LicenseId, VirtualAccountId};
 use crate::state::State;
-use crate::terms::{License, OverUse, Term};
+use crate::terms::{License, OverUse};
 use std::collections::BTreeMap;
 
 impl State {
@@ -37,31 +36,11 @@ impl State {
             let in_grace = self.in_grace_period(pool.va, license).min(pool.shortage());
             Some(
                 room.saturating_add(pool.balance())
-                    .saturating_add_unsigned(self.in_grace(*account, pool).max(in_grace))
+                    .saturating_add_unsigned(self.shortage_by_term(*account, pool).max(in_grace))
                     .saturating_add_unsigned(license.over_use().beyond(self.usable(pool, license))?),
             )
         });
         Some(room?.min(0).unsigned_abs())
-    }
-
-    /// The part of a shortage that the end of a term has caused, and no transfer of it or of its renewal.
-    fn in_grace(&self, account: AccountId, pool: &Pool) -> u64 {
-        let Some(since) = pool.out_of_compliance_since.filter(|_| self.has_orders()) else { return 0 };
-        let (now, group) = (self.meta.expiry, &[vec![pool.license], self.lenders(pool.license)].concat());
-        let terms = |va| group.iter().filter_map(move |id| self.pool(va, *id)).flat_map(|pool| &pool.terms);
-        let renewed_elsewhere = |term: &Term| {
-            let others = self.virtual_accounts(account).filter(|other| other.id != pool.va);
-            let next = |other: &Term| (other.series, Some(other.start)) == (term.series, term.end);
-            let gained =
-                |other: &Term| i64::from(next(other)) - i64::from((other.series, other.end) == (term.series, term.end));
-            let sum: i64 = others.flat_map(|other| terms(other.id)).map(|t| gained(t) * t.quantity.cast_signed()).sum();
-            sum.max(0).unsigned_abs()
-        };
-        let ended = terms(pool.va).filter(|term| term.end.is_some_and(|end| since <= end && end <= now));
-        let lost: u64 = ended.map(|term| term.quantity.saturating_sub(renewed_elsewhere(term))).sum();
-        let new: u64 =
-            terms(pool.va).filter(|term| (since..=now).contains(&term.start)).map(|term| term.quantity).sum();
-        lost.saturating_sub(new).min(pool.shortage())
     }
 
     pub(crate) fn free_in(&self, va: VirtualAccountId, license: LicenseId) -> Option<u64> {

@@ -1,8 +1,8 @@
 //! The quantity and use of one license in one virtual account.
 
-use super::{LICENSES_EXPIRED_SHOWN, UsageDay};
+use super::UsageDay;
 use crate::basics::{LicenseId, Millis, VirtualAccountId};
-use crate::terms::{Term, quantity_at};
+use crate::terms::Term;
 use serde::{Deserialize, Serialize};
 
 /// The quantity and usage of one license in one virtual account.
@@ -47,9 +47,10 @@ impl Pool {
         self.purchased as i64 + self.substitution - self.in_use as i64
     }
 
+    /// The same as [`Self::shortage`].
     #[must_use]
     pub fn missing(&self) -> u64 {
-        self.balance().min(0).unsigned_abs()
+        self.shortage()
     }
 
     /// The balance if no product had been denied for lack of licenses.
@@ -74,43 +75,6 @@ impl Pool {
     #[must_use]
     pub fn spare(&self) -> u64 {
         self.balance().max(0).unsigned_abs().min(self.purchased)
-    }
-
-    /// The sum of the valid terms at `at`. A term is valid from its start, and no longer valid at its end.
-    #[must_use]
-    pub fn purchased_at(&self, at: Millis) -> u64 {
-        quantity_at(&self.terms, at)
-    }
-
-    /// The next time at which the terms have an effect: one starts or ends, will end within `lead`, or its end is no
-    /// longer news.
-    pub(crate) fn next_boundary(&self, lead: u64) -> Option<Millis> {
-        let starts = self.terms.iter().map(|t| t.start);
-        let ends = self.terms.iter().filter_map(|t| t.end);
-        let ends = ends.flat_map(|end| [Millis(end.0.saturating_sub(lead)), end, end.plus(LICENSES_EXPIRED_SHOWN)]);
-        starts.chain(ends).filter(|b| *b > self.evaluated).min()
-    }
-
-    /// The next end of a term that leaves fewer licenses, at most `lead` after the last evaluation, and how many fewer.
-    #[must_use]
-    pub fn expiring(&self, lead: u64) -> Option<(Millis, u64)> {
-        let ends = self.terms.iter().filter_map(|t| t.end);
-        let soon = ends.filter(|end| *end > self.evaluated && *end <= self.evaluated.plus(lead));
-        let fewer = |end: Millis| self.purchased_before(end).saturating_sub(self.purchased_at(end));
-        soon.map(|end| (end, fewer(end))).filter(|(_, fewer)| *fewer > 0).min()
-    }
-
-    /// The last end of a term that is still news, and how many fewer licenses there are since.
-    #[must_use]
-    pub fn expired(&self) -> Option<(Millis, u64)> {
-        let ends = self.terms.iter().filter_map(|t| t.end);
-        let news = ends.filter(|end| *end <= self.evaluated && self.evaluated < end.plus(LICENSES_EXPIRED_SHOWN));
-        let fewer = |end: Millis| self.purchased_before(end).saturating_sub(self.purchased);
-        news.map(|end| (end, fewer(end))).filter(|(_, fewer)| *fewer > 0).max()
-    }
-
-    pub(crate) fn purchased_before(&self, at: Millis) -> u64 {
-        self.purchased_at(Millis(at.0.saturating_sub(1)))
     }
 
     #[must_use]

@@ -6,6 +6,7 @@
 //! is no shortage that other loans could avoid. It does not matter whether a lender is
 //! export-controlled, because the product uses the license that it requested.
 
+use super::Pool;
 use crate::basics::{LicenseId, VirtualAccountId};
 use crate::state::State;
 use crate::terms::License;
@@ -143,6 +144,12 @@ impl State {
             next += 1;
         }
         found
+    }
+
+    /// The pool of a license, and those of its substitutes.
+    pub(crate) fn serving_pools(&self, va: VirtualAccountId, license: LicenseId) -> impl Iterator<Item = &Pool> {
+        let lenders = if self.connected(license).is_empty() { Vec::new() } else { self.lenders(license) };
+        lenders.into_iter().chain([license]).filter_map(move |id| self.pool(va, id))
     }
 }
 

@@ -1,12 +1,12 @@
-//! Until when a license is paid, and until when a product may use it.
+//! What a pool has at a time, and until when. No later subject compares the dates of terms: each asks here.
 //!
-//! The terms of a pool can end on different days. So each holder has a rank ([`Claim`]), and is paid for as long as the
-//! pool has that many licenses.
+//! The answer has three layers. [`Pool::purchased_at`] adds up the terms in force. [`State::usable`] adds those in their
+//! grace period. [`State::lasts_until`] follows the terms of a license and of its substitutes through time.
 
-use super::{OUTLOOK, Pool};
-use crate::basics::{LicenseId, Millis, VirtualAccountId};
+use super::{LICENSES_EXPIRED_SHOWN, OUTLOOK, Pool};
+use crate::basics::{AccountId, Cause, Denial, LicenseId, Millis, VirtualAccountId};
 use crate::state::State;
-use crate::terms::{ENFORCE_AFTER, License, OverUse, Policy};
+use crate::terms::{License, OverUse, Term, next_change, quantity_at};
 use smallvec::SmallVec;
 
 /// Whether the terms of a pool are enough for a rank, and the last and the next time at which they stop being enough.
@@ -16,19 +16,120 @@ pub(crate) struct Coverage {
     pub will_lose: Option<Millis>,
 }
 
+impl Pool {
+    /// The sum of the valid terms at `at`. A term is valid from its start, and no longer valid at its end.
+    #[must_use]
+    pub fn purchased_at(&self, at: Millis) -> u64 {
+        quantity_at(&self.terms, at)
+    }
+
+    pub(crate) fn purchased_before(&self, at: Millis) -> u64 {
+        self.purchased_at(Millis(at.0.saturating_sub(1)))
+    }
+
+    /// The highest quantity within `period` before `now`.
+    pub(crate) fn peak(&self, period: u64, now: Millis) -> u64 {
+        let is_recent = |term: &&Term| term.start <= now && term.end.is_none_or(|end| now < end.plus(period));
+        let mut all = SmallVec::<[_; 8]>::from_iter(self.terms.iter().filter(is_recent).flat_map(steps));
+        // At the same moment, an end sorts before a start.
+        all.sort_unstable();
+        let quantities = all.into_iter().scan(0, |quantity: &mut i64, (_, change)| {
+            *quantity += change;
+            Some(*quantity)
+        });
+        quantities.max().unwrap_or(0).max(0).unsigned_abs()
+    }
+
+    pub(crate) fn ends(&self) -> impl Iterator<Item = Millis> {
+        self.terms.iter().filter_map(|term| term.end)
+    }
+
+    /// The ends within `period` before `now`.
+    pub(crate) fn recent_ends(&self, period: u64, now: Millis) -> impl Iterator<Item = Millis> {
+        self.ends().filter(move |end| *end <= now && now < end.plus(period))
+    }
+
+    pub(crate) fn ending_at(&self, end: Millis) -> impl Iterator<Item = &Term> {
+        self.terms.iter().filter(move |term| term.end == Some(end))
+    }
+
+    pub(crate) fn next_start(&self, after: Millis) -> Option<Millis> {
+        self.terms.iter().map(|term| term.start).filter(|start| *start > after).min()
+    }
+
+    /// Whether a term is in force at `at`, or starts later.
+    pub(crate) fn outlasts(&self, at: Millis) -> bool {
+        self.terms.iter().any(|term| term.end.is_none_or(|end| end > at))
+    }
+
+    /// Whether a term of this series is in force at `at`.
+    pub(crate) fn continues(&self, series: u64, at: Millis) -> bool {
+        self.terms.iter().any(|term| term.series == series && term.in_force(at))
+    }
+
+    /// Whether a term follows an earlier one of its series.
+    pub(crate) fn is_renewal(&self, later: &Term) -> bool {
+        self.terms.iter().any(|term| term.series == later.series && term.end.is_some_and(|end| end <= later.start))
+    }
+
+    /// The ends at most `lead` after the last evaluation that leave fewer licenses, and how many fewer.
+    pub(crate) fn coming_losses(&self, lead: u64) -> impl Iterator<Item = (Millis, u64)> {
+        let soon = self.ends().filter(move |end| *end > self.evaluated && *end <= self.evaluated.plus(lead));
+        let losses = soon.map(|end| (end, self.purchased_before(end).saturating_sub(self.purchased_at(end))));
+        losses.filter(|(_, fewer)| *fewer > 0)
+    }
+
+    /// The ends within `period` before the last evaluation, and how many fewer licenses there are since each.
+    pub(crate) fn past_losses(&self, period: u64) -> impl Iterator<Item = (Millis, u64)> {
+        let ends = self.recent_ends(period, self.evaluated);
+        ends.map(|end| (end, self.purchased_before(end).saturating_sub(self.purchased))).filter(|(_, fewer)| *fewer > 0)
+    }
+
+    /// The next end of a term that leaves fewer licenses, at most `lead` after the last evaluation, and how many fewer.
+    #[must_use]
+    pub fn expiring(&self, lead: u64) -> Option<(Millis, u64)> {
+        self.coming_losses(lead).min()
+    }
+
+    /// The last end of a term that is still news, and how many fewer licenses there are since.
+    #[must_use]
+    pub fn expired(&self) -> Option<(Millis, u64)> {
+        self.past_losses(LICENSES_EXPIRED_SHOWN).max()
+    }
+
+    /// The ends up to `now` that the pool learns of when `terms` replace its own.
+    pub(crate) fn learned_ends(&self, terms: &[Term], now: Millis) -> impl Iterator<Item = Millis> {
+        let is_cut = |end| self.ending_at(end).next().is_none() && quantity_at(terms, end) < self.purchased_at(end);
+        terms
+            .iter()
+            .filter_map(|term| term.end)
+            .filter(move |end| *end <= now && (*end > self.evaluated || is_cut(*end)))
+    }
+
+    /// The first start after `since` and up to `now` that `terms` lack: its term was cancelled before it began.
+    pub(crate) fn cancelled_start(&self, terms: &[Term], since: Millis, now: Millis) -> Option<Millis> {
+        let starts = self.terms.iter().map(|term| term.start).filter(|start| since < *start && *start <= now);
+        starts.filter(|start| quantity_at(terms, *start) < self.purchased_at(*start)).min()
+    }
+}
+
+/// When a term changes the quantity, and by how much.
+fn steps(term: &Term) -> impl Iterator<Item = (Millis, i64)> {
+    let quantity = term.quantity.cast_signed();
+    [(term.start, quantity)].into_iter().chain(term.end.map(|end| (end, -quantity)))
+}
+
 impl State {
     /// Calls `each` at every start and end of a term, in order, with what is then purchased of each license in `group`.
     fn follow_terms(&self, va: VirtualAccountId, group: &[LicenseId], mut each: impl FnMut(Millis, &[i64])) {
-        let mut steps = SmallVec::<[(Millis, usize, i64); 8]>::new();
+        let mut all = SmallVec::<[(Millis, usize, i64); 8]>::new();
         for (n, license) in group.iter().enumerate() {
-            for term in self.pool(va, *license).into_iter().flat_map(|pool| &pool.terms) {
-                steps.push((term.start, n, term.quantity.cast_signed()));
-                steps.extend(term.end.map(|end| (end, n, -term.quantity.cast_signed())));
-            }
+            let terms = self.pool(va, *license).into_iter().flat_map(|pool| &pool.terms);
+            all.extend(terms.flat_map(steps).map(|(time, change)| (time, n, change)));
         }
-        steps.sort_unstable();
+        all.sort_unstable();
         let mut purchased = SmallVec::<[i64; 4]>::from_elem(0, group.len());
-        for together in steps.chunk_by(|a, b| a.0 == b.0) {
+        for together in all.chunk_by(|a, b| a.0 == b.0) {
             together.iter().for_each(|(_, n, change)| purchased[*n] += change);
             each(together[0].0, &purchased);
         }
@@ -110,10 +211,98 @@ impl State {
         Some(self.lasts_until(va, license.id, rank, policy.over_use)?.plus(policy.grace()))
     }
 
-    /// When the first products of a pool with too few licenses may restrict their functions.
+    /// The purchased licenses of a pool and those in their grace period, for products that request `requested`. Its
+    /// grace period also applies to its substitutes, as it does in the vendor's proof.
+    pub(crate) fn usable(&self, pool: &Pool, requested: &License) -> u64 {
+        pool.purchased + self.graced(pool, requested.policy.grace())
+    }
+
+    /// The same for products that request any license that this pool can cover.
+    pub(crate) fn most_usable(&self, pool: &Pool) -> u64 {
+        let graces = self.group(&pool.license).iter().filter_map(|id| Some(self.license(*id)?.policy.grace()));
+        pool.purchased + self.graced(pool, graces.max().unwrap_or(0))
+    }
+
+    /// As [`Pool::spare`], with the licenses in their grace period.
     #[must_use]
-    pub fn enforced_from(&self, pool: &Pool) -> Option<Millis> {
-        let policy = self.license(pool.license).map(|license| &license.policy).filter(|_| pool.over_used == 0);
-        Some(pool.out_of_compliance_since?.plus(policy.map_or(ENFORCE_AFTER, Policy::grace)))
+    pub fn usable_spare(&self, pool: &Pool, requested: &License) -> u64 {
+        let usable = self.usable(pool, requested);
+        pool.balance().saturating_add_unsigned(usable - pool.purchased).max(0).unsigned_abs().min(usable)
+    }
+
+    /// The end of the unbroken time for which the account has any term of a license or a substitute: the present one, or
+    /// else the last one. `Some(Millis(0))` if no term has started, and `None` if the time has no end.
+    fn account_paid_until(&self, license: &License) -> Option<Millis> {
+        let ids = self.lenders(license.id).into_iter().chain([license.id]);
+        let pools = ids.flat_map(|id| self.pools_with_terms(license.account, id));
+        let mut terms: Vec<_> = pools.flat_map(|pool| &pool.terms).map(|term| (term.start, term.end)).collect();
+        terms.sort_unstable();
+        let mut until = Millis(0);
+        for (start, end) in terms {
+            if start <= until.max(self.meta.expiry) {
+                until = until.max(end?);
+            }
+        }
+        Some(until)
+    }
+
+    /// When a product that enforces its term stops, under a policy that takes no license away. Overage is granted in any
+    /// virtual account, so the terms of the whole account count. `None`: never, or the policy sets the date itself.
+    pub(crate) fn enforced_until(&self, license: &License) -> Option<Millis> {
+        if license.policy.ends() || !self.has_orders() {
+            return None;
+        }
+        Some(self.account_paid_until(license)?.plus(license.policy.grace()))
+    }
+
+    /// The denial for a product that enforces its term, after [`Self::enforced_until`].
+    pub(crate) fn denial_by_term(&self, va: VirtualAccountId, license: &License) -> Option<Denial> {
+        let now = self.meta.expiry;
+        let end = Millis(self.enforced_until(license).filter(|stop| *stop <= now)?.0 - license.policy.grace());
+        let next =
+            self.serving_pools(va, license.id).filter_map(|pool| pool.next_start(now)).min().map(Cause::NotStarted);
+        let cause = next.or((end > Millis(0)).then_some(Cause::Ended(end)));
+        Some(cause.map_or(Denial::NotEnough { free: 0 }, |cause| Denial::Unavailable { free: 0, cause }))
+    }
+
+    /// The part of a shortage that the end of a term has caused, and no transfer of it or of its renewal.
+    pub(crate) fn shortage_by_term(&self, account: AccountId, pool: &Pool) -> u64 {
+        let Some(since) = pool.out_of_compliance_since.filter(|_| self.has_orders()) else { return 0 };
+        let (now, group) = (self.meta.expiry, &[vec![pool.license], self.lenders(pool.license)].concat());
+        let terms = |va| group.iter().filter_map(move |id| self.pool(va, *id)).flat_map(|pool| &pool.terms);
+        let renewed_elsewhere = |term: &Term| {
+            let others = self.virtual_accounts(account).filter(|other| other.id != pool.va);
+            let next = |other: &Term| (other.series, Some(other.start)) == (term.series, term.end);
+            let gained =
+                |other: &Term| i64::from(next(other)) - i64::from((other.series, other.end) == (term.series, term.end));
+            let sum: i64 = others.flat_map(|other| terms(other.id)).map(|t| gained(t) * t.quantity.cast_signed()).sum();
+            sum.max(0).unsigned_abs()
+        };
+        let ended = terms(pool.va).filter(|term| term.end.is_some_and(|end| since <= end && end <= now));
+        let lost: u64 = ended.map(|term| term.quantity.saturating_sub(renewed_elsewhere(term))).sum();
+        let new: u64 =
+            terms(pool.va).filter(|term| (since..=now).contains(&term.start)).map(|term| term.quantity).sum();
+        lost.saturating_sub(new).min(pool.shortage())
+    }
+
+    /// The latest date until which a holder with this rank can borrow. `None`: any.
+    pub(crate) fn borrowable_until(&self, va: VirtualAccountId, license: &License, rank: u64) -> Option<Millis> {
+        Some(Millis(self.grace_ends(va, license, rank)?.0 - license.policy.grace()))
+    }
+
+    /// The start or end of a term that explains why a license and its substitutes lack `missing`.
+    pub(crate) fn cause_by_term(&self, va: VirtualAccountId, license: &License, missing: u64) -> Option<Cause> {
+        if self.in_grace_period(va, license) > 0 {
+            return None;
+        }
+        let now = self.meta.expiry;
+        let pools = || self.serving_pools(va, license.id);
+        let terms = Vec::from_iter(pools().flat_map(|pool| &pool.terms).cloned());
+        if quantity_at(&terms, now) > 0 {
+            let ended = pools().filter_map(Pool::expired).filter(|(_, fewer)| *fewer >= missing);
+            return ended.max().map(|(end, _)| Cause::Ended(end));
+        }
+        let next = next_change(&terms, now).map(|(start, _)| Cause::NotStarted(start));
+        next.or_else(|| pools().flat_map(Pool::ends).max().map(Cause::Ended))
     }
 }

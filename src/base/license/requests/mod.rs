@@ -75,7 +75,7 @@ impl LicenseStatus {
 }
 
 impl State {
-    /// Tells such a product its dates.
+    /// Adds the dates for a product that enforces its term under a policy that takes no license away.
     pub fn add_enforced_dates(&self, instance: &Instance, authorization: &mut Authorization) {
         let Some(va) = self.virtual_account(instance.va) else { return };
         for status in &mut authorization.licenses {

@@ -14,7 +14,7 @@ use crate::basics::{AccountId, Cause, Digest32, InstanceId, LicenseId, Millis, V
 use crate::pools::Pool;
 use crate::products::Instance;
 use crate::state::{Index, State};
-use crate::terms::{License, OverUse, Term, next_change, quantity_at};
+use crate::terms::{License, OverUse};
 
 impl State {
     /// Why an instance cannot take `needed` more, if there is more to say than that all are in use.
@@ -26,8 +26,7 @@ impl State {
         }
         let usable = [vec![id], self.lenders(id)].concat();
         let pools = |va| usable.iter().filter_map(move |id| self.pool(va, *id));
-        let terms: Vec<Term> = pools(va).flat_map(|pool| pool.terms.clone()).collect();
-        let purchased = quantity_at(&terms, now);
+        let purchased: u64 = pools(va).map(|pool| pool.purchased_at(now)).sum();
         let held_back = |id: &LicenseId| {
             let first = self.index.held_back_in.get_next(&(va, *id, Millis(0), InstanceId(0)));
             first.is_some_and(|first| (first.0, first.1) == (va, *id))
@@ -39,14 +38,8 @@ impl State {
             Some(Cause::Lent)
         } else if others.flat_map(|other| pools(other.id)).map(Pool::spare).sum::<u64>() >= missing {
             Some(Cause::Elsewhere)
-        } else if self.in_grace_period(va, license) > 0 {
-            None
-        } else if purchased > 0 {
-            let ended = pools(va).filter_map(Pool::expired).filter(|(_, fewer)| *fewer >= missing);
-            ended.max().map(|(end, _)| Cause::Ended(end))
         } else {
-            let next = next_change(&terms, now).map(|(start, _)| Cause::NotStarted(start));
-            next.or_else(|| terms.iter().filter_map(|term| term.end).max().map(Cause::Ended))
+            self.cause_by_term(va, license, missing)
         }
     }
 

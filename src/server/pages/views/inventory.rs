@@ -49,7 +49,7 @@ pub const COLUMNS: &[Column] = &[
 
 pub fn row(scope: &Scope<'_>, va: &VirtualAccount) -> Vec<Cell> {
     let (state, id) = (scope.state, va.id);
-    let missing: u64 = state.pools(id).map(license::Pool::missing).sum();
+    let missing: u64 = state.pools(id).map(license::Pool::shortage).sum();
     let source = format!("{}/{}", state.account_name(va.account).unwrap_or_default(), va.name);
     let of_products = [AlertKind::FailedToRenew, AlertKind::FailedToConnect]
         .map(|kind| state.alert(&AlertKey { kind, source: source.clone() }));

@@ -4,7 +4,6 @@ use crate::accounts::{MAX_VIRTUAL_ACCOUNTS, VirtualAccount};
 use crate::alerts::{AlertKey, AlertKind};
 use crate::basics::{AccountId, Reason, Refusal, VirtualAccountId, at, inputs, refuse};
 use crate::history::{DeletedKind, Subject};
-use crate::pools::Pool;
 use crate::state::{Apply, Done, Outcome};
 use smallvec::smallvec;
 
@@ -73,9 +72,7 @@ impl Apply<'_> {
                 format!("\"{}\" still has products that report usage; remove them.", va.name),
             ));
         }
-        let now = self.state.meta.expiry;
-        let live = |p: &Pool| p.terms.iter().any(|t| t.end.is_none_or(|end| end > now));
-        if self.state.pools(id).any(live) {
+        if self.state.pools(id).any(|pool| pool.outlasts(self.state.meta.expiry)) {
             let message = format!("\"{}\" still has purchased licenses; transfer them first.", va.name);
             return Err(refuse(Reason::NotEmpty, message));
         }

@@ -11,7 +11,7 @@ impl Apply<'_> {
     /// Raises, updates or clears the alert about too few licenses.
     pub fn alert_shortage(&mut self, pool: &Pool) {
         let about = self.state.enforced_from(pool).map(|due| {
-            let shortage = pool.missing();
+            let shortage = pool.shortage();
             let action = "Purchase licenses, transfer some from another virtual account, or release some on products.";
             let words = move |va: &str, license: &str| {
                 format!("Virtual account \"{va}\" uses {shortage} more of \"{license}\" than it has.")

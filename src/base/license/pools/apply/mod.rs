@@ -7,7 +7,7 @@ use crate::alerts::AlertKind;
 use crate::basics::{LicenseId, Millis, Reason, VirtualAccountId, refuse};
 use crate::history::Subject;
 use crate::state::{Apply, Done, Outcome, State};
-use crate::terms::{Term, normal, quantity_at};
+use crate::terms::{Term, normal};
 use smallvec::smallvec;
 use std::sync::Arc;
 
@@ -25,13 +25,10 @@ impl Apply<'_> {
         let boundary = |state: &State| state.pool(va, license).and_then(|pool| state.next_boundary(pool));
         let old = boundary(self.state);
         let now = self.state.meta.expiry;
-        if let Some(old) = self.state.pool(va, license).filter(|_| self.state.has_orders()) {
-            let cut = |end| {
-                old.terms.iter().all(|term| term.end != Some(end)) && quantity_at(&terms, end) < old.purchased_at(end)
-            };
-            let news = |end: &Millis| *end > old.evaluated || cut(*end);
-            let ends = terms.iter().filter_map(|term| term.end).filter(|end| *end <= now).filter(news);
-            self.ended.extend(ends.map(|end| (va, license, end)));
+        if self.state.has_orders()
+            && let Some(old) = self.state.pool(va, license)
+        {
+            self.ended.extend(old.learned_ends(&terms, now).map(|end| (va, license, end)));
         }
         self.change_pool(va, license, |pool| {
             pool.terms = terms;
@@ -48,7 +45,7 @@ impl Apply<'_> {
     pub fn watch_terms_anew(&mut self) {
         let boundaries = |pool: &Pool| self.state.next_boundary(pool).map(|at| (at, pool.va, pool.license));
         self.state.index.boundaries = self.state.pools.values().filter_map(|pool| boundaries(pool)).collect();
-        let dated = |pool: &&Arc<Pool>| pool.terms.iter().any(|term| term.end.is_some());
+        let dated = |pool: &&Arc<Pool>| pool.ends().next().is_some();
         for pool in self.state.pools.values().filter(dated).cloned().collect::<Vec<_>>() {
             self.alert_terms(&pool);
         }
@@ -233,7 +230,7 @@ impl Apply<'_> {
 impl Pool {
     /// Whether the shortage is news. One that shrinks lowers the mark only late, so that small swings are none.
     fn note_growth(&mut self) -> bool {
-        let (missing, mark) = (self.missing(), self.reported);
+        let (missing, mark) = (self.shortage(), self.reported);
         let grown = missing >= mark.saturating_add(mark.max(SHORTAGE_GROWTH));
         self.reported = if grown || mark == 0 { missing } else { mark.min(missing.saturating_mul(2)) };
         grown

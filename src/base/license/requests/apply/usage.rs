@@ -208,7 +208,7 @@ impl Apply<'_> {
         let seats = self.seat_limit(license, sender).filter(|(limit, _)| *limit < asked);
         let seats = seats.map(|(limit, reason)| (limit.max(before), reason));
         let needed = self.state.adds(instance, id, asked) - self.state.adds(instance, id, before);
-        let lasts = self.borrowable_until(instance.va, license, self.state.in_use(instance.va, id) + needed);
+        let lasts = self.state.borrowable_until(instance.va, license, self.state.in_use(instance.va, id) + needed);
         let ended = lasts.is_some_and(|end| end <= self.state.meta.expiry)
             && self.state.in_grace_period(instance.va, license) == 0;
         let free = self.state.free(instance.va, id).or(ended.then_some(0));

@@ -46,7 +46,7 @@ impl Apply<'_> {
         };
         let limit = self.state.borrowing_limit(instance, license.id).unwrap_or(u64::MAX);
         let until = believed.max(Some(self.now.plus(limit.min(days * Millis::DAY))));
-        let paid = self.borrowable_until(instance.va, license, self.state.rank(instance, license.id));
+        let paid = self.state.borrowable_until(instance.va, license, self.state.rank(instance, license.id));
         let until = until.min(paid.or(until)).max(known.and_then(|seat| seat.until));
         Some(Seat {
             license: license.id,
@@ -58,14 +58,9 @@ impl Apply<'_> {
         })
     }
 
-    /// The latest date for a holder with this rank. `None`: any.
-    pub fn borrowable_until(&self, va: VirtualAccountId, license: &License, rank: u64) -> Option<Millis> {
-        Some(Millis(self.state.grace_ends(va, license, rank)?.0 - license.policy.grace()))
-    }
-
     /// Whether more are in use than the policy allows.
     fn lacks(&self, va: VirtualAccountId, license: &License) -> bool {
-        self.borrowable_until(va, license, self.state.in_use(va, license.id)).is_some_and(|end| end <= self.now)
+        self.state.borrowable_until(va, license, self.state.in_use(va, license.id)).is_some_and(|end| end <= self.now)
     }
 
     /// Why a holder cannot borrow its licenses, although the vendor allows borrowing.

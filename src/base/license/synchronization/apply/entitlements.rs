@@ -9,7 +9,7 @@ use crate::state::{Apply, Done, Outcome};
 use crate::synchronization::SYNC_DUE;
 use crate::terms::{
     Entitlement, License, MAX_LICENSES_PER_ACCOUNT, MAX_OPEN_TERMS, MAX_TERMS, Proofs, Term, check_entitlements,
-    check_proofs, normal, place_renewals, quantity_at, share, share_by_dates,
+    check_proofs, normal, place_renewals, share, share_by_dates,
 };
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -133,10 +133,9 @@ impl Apply<'_> {
         let shared = share(held.clone());
         if shared != held && self.state.has_orders() {
             // A term that was cancelled before its start is simply missing, although it has started here.
-            for ((va, old), new) in vas.iter().zip(&held).zip(&shared) {
-                let starts = old.iter().map(|term| term.start).filter(|at| last_sync < *at && *at <= self.now);
-                let missing = starts.filter(|at| quantity_at(new, *at) < quantity_at(old, *at)).min();
-                self.ended.extend(missing.map(|start| (*va, license, start)));
+            for (va, new) in vas.iter().zip(&shared) {
+                let start = self.state.pool(*va, license).and_then(|old| old.cancelled_start(new, last_sync, self.now));
+                self.ended.extend(start.map(|start| (*va, license, start)));
             }
             for id in self.state.group(&license).to_vec() {
                 self.change_license(id, |license| license.revision += 1);
