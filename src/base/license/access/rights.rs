@@ -149,10 +149,12 @@ impl Rights {
             return true;
         }
         let mut seen = event.virtual_accounts().map(|id| sees(Place::VirtualAccount(id)));
-        match event.transferred() {
-            _ if event.account.is_some_and(|id| sees(Place::Account(id))) => true,
-            Some(_) => seen.any(|seen| seen),
-            None => seen.next() == Some(true) && seen.all(|seen| seen),
+        if event.account.is_some_and(|id| sees(Place::Account(id))) {
+            true
+        } else if event.is_transfer() {
+            seen.any(|seen| seen)
+        } else {
+            seen.next() == Some(true) && seen.all(|seen| seen)
         }
     }
 

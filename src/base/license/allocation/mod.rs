@@ -121,14 +121,13 @@ impl State {
         matches!(exclusion, Some(Exclusion::NotAllowed(_))) && revision.is_some_and(|revision| now < revision.settles)
     }
 
-    /// The cap of the instance's user. Without a user, the cap for each user.
-    pub(crate) fn cap(&self, instance: &Instance, license: LicenseId) -> Option<u64> {
-        Some(self.rules(instance.va, license)?.cap(&RuleTarget::User(instance.user_key().into()))?.count)
-    }
-
     /// A rule that a request would escape because it has no user. A device needs none unless each user has a cap.
     pub(crate) fn rule_needing_user(&self, instance: &Instance, license: LicenseId) -> Option<&AllocationRule> {
         let rules = self.rules(instance.va, license)?;
+        let each_user = rules.get(RuleKind::Cap, &RuleTarget::EACH_USER);
+        if !self.has_allocation() || !instance.ephemeral {
+            return each_user;
+        }
         let has_fixed_group = instance.holder.as_ref().is_some_and(|holder| holder.fixed_group.is_some());
         let is_for_users = |rule: &&AllocationRule| match rule.target {
             RuleTarget::User(_) => true,
@@ -137,10 +136,6 @@ impl State {
             }
             RuleTarget::Label(_) | RuleTarget::Everyone => false,
         };
-        let each_user = rules.get(RuleKind::Cap, &RuleTarget::EACH_USER);
-        if !instance.ephemeral || !self.has_allocation() {
-            return each_user;
-        }
         each_user.or_else(|| rules.of(RuleKind::Deny).chain(rules.of(RuleKind::Cap)).find(is_for_users))
     }
 
@@ -203,11 +198,7 @@ impl State {
                 let rule = self.barring_rule(instance, lender).or_else(|| listed(caps(lender)))?;
                 Some(format!("{rule} (\"{}\")", self.rule_tag(lender)))
             }
-            Denial::UserCapped { cap } => match self.exceeded_cap(instance, license.id, denied.count) {
-                // Its use as a substitute has filled the cap.
-                None if self.has_rule_files() => listed(caps(license.id).filter(|rule| rule.count == cap)),
-                exceeded => exceeded.map(ToString::to_string),
-            },
+            Denial::UserCapped { cap } => self.deciding_cap(instance, license.id, denied.count, cap),
             Denial::Queued { .. } => {
                 if let Some(cap) = self.exceeded_cap(instance, license.id, denied.count) {
                     return Some(cap.to_string());
@@ -232,6 +223,15 @@ impl State {
             }
             _ => None,
         }
+    }
+
+    fn deciding_cap(&self, instance: &Instance, license: LicenseId, count: u64, cap: u64) -> Option<String> {
+        let exceeded = self.exceeded_cap(instance, license, count).map(ToString::to_string);
+        if !self.has_rule_files() || exceeded.is_some() {
+            return exceeded;
+        }
+        // Its use as a substitute has filled the cap.
+        listed(self.caps(instance, license).map(|(_, rule)| rule).filter(|rule| rule.count == cap))
     }
 }
 

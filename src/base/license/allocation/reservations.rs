@@ -5,6 +5,7 @@
 
 use super::{RuleTarget, Targets, adjust};
 use crate::basics::{LicenseId, VirtualAccountId};
+use crate::frozen::version_7;
 use crate::products::Instance;
 use crate::state::State;
 use crate::terms::License;
@@ -139,11 +140,16 @@ impl State {
     /// How many of the `free` licenses the reservations leave for an instance. If more are reserved than there are,
     /// their targets take them as they come.
     pub(crate) fn unreserved(&self, instance: &Instance, license: &License, free: u64) -> u64 {
-        if !self.has_orders() {
-            let covering = license.covered_by.iter().filter_map(|tag| self.license_by_tag(license.account, tag));
-            let all = covering.chain([license]).filter_map(|license| self.reservations_with(instance, license.id));
-            return free.saturating_sub(all.map(|reservations| reservations.unused(instance).others).sum());
+        if !self.has_rule_files() {
+            return version_7::unreserved(self, instance, license, free);
         }
+        // The reservations of a substitute must not take away the instance's own.
+        let (left, own) = self.beside_reservations(instance, license, free);
+        left.max(own)
+    }
+
+    /// What the reservations of others leave of `free`, and the largest unused reservation of the instance.
+    pub(crate) fn beside_reservations(&self, instance: &Instance, license: &License, free: u64) -> (u64, u64) {
         let blocked = |id: LicenseId| {
             let reservations = self.reservations_with(instance, id)?;
             let pool = self.pool(instance.va, id)?;
@@ -157,11 +163,8 @@ impl State {
             Some((others.min(there.saturating_sub(own)), own.min(there)))
         };
         let pools = self.lenders(license.id).into_iter().chain([license.id]);
-        let (left, own) = pools
-            .filter_map(blocked)
-            .fold((free, 0), |(left, most), (blocked, own)| (left.saturating_sub(blocked), own.max(most)));
-        // The reservations of a substitute must not take away the instance's own.
-        if self.has_rule_files() { left.max(own) } else { left }
+        let add = |(left, most): (u64, u64), (blocked, own): (u64, u64)| (left.saturating_sub(blocked), own.max(most));
+        pools.filter_map(blocked).fold((free, 0), add)
     }
 
     /// How many reserved licenses of a pool are not in use.
@@ -177,7 +180,7 @@ impl State {
     }
 
     /// The reservations of a pool with an instance as it is during its request, not as it is stored.
-    fn reservations_with(&self, instance: &Instance, license: LicenseId) -> Option<Reservations> {
+    pub(crate) fn reservations_with(&self, instance: &Instance, license: LicenseId) -> Option<Reservations> {
         let mut reservations = self.index.holders.reservations((instance.va, license))?.clone();
         let has_changed = |stored: &&Instance| stored.holder != instance.holder || stored.usage != instance.usage;
         if let Some(stored) = self.instance(instance.id).filter(has_changed) {

@@ -20,8 +20,9 @@ impl State {
             warnings
                 .push(format!("{} is left with {purchased} of {tag}, but reserves {reserved} ({rules}).", from.name));
         }
-        let at_target: BTreeSet<_> = in_force(to.id).map(ToString::to_string).collect();
-        let is_left = |rule: &&AllocationRule| rule.kind != RuleKind::Reserve && !at_target.contains(&rule.to_string());
+        let content = |rule: &AllocationRule| (rule.kind, rule.named_target(), rule.count);
+        let at_target: BTreeSet<_> = in_force(to.id).map(content).collect();
+        let is_left = |rule: &&AllocationRule| rule.kind != RuleKind::Reserve && !at_target.contains(&content(rule));
         warnings.extend(listed(in_force(from.id).filter(is_left)).map(|rules| {
             format!("These rules for {tag} stay in {}, and do not apply in {}: {rules}.", from.name, to.name)
         }));

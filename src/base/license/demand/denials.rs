@@ -86,6 +86,11 @@ impl Instance {
             false => [self.udi.pid.as_str(), &self.udi.sn].join("\n"),
         }
     }
+
+    /// The key of its own unmet demand for a tag.
+    pub(crate) fn demand_key(&self, tag: &str) -> DemandKey {
+        (self.va, (self.requester(), printable(tag)))
+    }
 }
 
 impl DenialReason {
@@ -259,4 +264,9 @@ impl State {
         }
         entry
     }
+}
+
+/// An unknown tag can be any text.
+pub(crate) fn printable(tag: &str) -> String {
+    tag.replace(char::is_control, "?")
 }

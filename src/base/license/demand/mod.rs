@@ -149,7 +149,7 @@ impl State {
 
     /// The demands of one product instance, with the lockouts of all jobs that have its user and name.
     pub fn unmet_demands_of(&self, instance: &Instance) -> impl Iterator<Item = &UnmetDemand> {
-        let first = (!self.unmet_demands.is_empty()).then(|| (instance.va, (instance.requester(), String::new())));
+        let first = (!self.unmet_demands.is_empty()).then(|| instance.demand_key(""));
         let open = self.open_denials(instance.id);
         let of_series = open.filter_map(|record| self.unmet_demands.get(&record.demand_key())).map(|demand| &**demand);
         let own = first.into_iter().flat_map(|first| {

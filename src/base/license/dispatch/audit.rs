@@ -1,55 +1,55 @@
 //! The entry that each command leaves in the audit log.
 
 use crate::access::{Role, User, UserChange};
-use crate::accounts::AccountRequest;
+use crate::accounts::{AccountRequest, VirtualAccount};
 use crate::alerts::Receiver;
 use crate::allocation::{MemberKind, RuleKind, RuleTarget, RuleValue, SeatRule};
 use crate::basics::{AccountId, InstanceId, VirtualAccountId};
 use crate::command::Command;
+use crate::frozen::version_1;
 use crate::history::{AuditLine, BACKUP_SAVED, CLUSTER_OPERATION, DRILL_PASSED, changed_value};
+use crate::products::Instance;
 use crate::state::State;
+
+/// The events that the audit log also has, each from a data version on.
+const AUDITED_EVENTS: [(&str, u64); 3] = [(BACKUP_SAVED, 2), (DRILL_PASSED, 2), (CLUSTER_OPERATION, 3)];
 
 impl State {
     /// The audit line of a command that will be carried out now. `None` if it is not an administrative change.
     pub(crate) fn audit_line(&self, actor: &str, command: &Command) -> Option<AuditLine> {
-        let account = |id: AccountId| self.account(id).map_or_else(|| format!("#{id}"), |a| a.name.clone());
-        let va = |id: VirtualAccountId| match self.virtual_account(id) {
-            Some(va) => format!("{}/{}", account(va.account), va.name),
-            None => format!("#{id}"),
-        };
-        let instance = |id: InstanceId| match self.instance(id) {
-            Some(instance) => format!("{} (instance {id}) of {}", instance.name(), va(instance.va)),
-            None => format!("instance {id}"),
-        };
+        if !self.has_policies()
+            && let Some(line) = version_1::audit_line(self, command)
+        {
+            return Some(line);
+        }
+        let account = |id| self.audited_account(id);
+        let va = |id| self.audited_va(id);
+        let instance = |id| self.audited_instance(id);
         let role = |role: Role, accounts: &[AccountId], vas: &[VirtualAccountId]| {
             let places: Vec<_> = accounts.iter().copied().map(account).chain(vas.iter().copied().map(va)).collect();
             if places.is_empty() { role.to_string() } else { format!("{role} for {}", places.join(", ")) }
         };
         let role_of = |user: &User| role(user.role, &user.accounts, &user.virtual_accounts);
-        // Version 1 of the data has no old values.
-        let old = self.data_version() >= 2;
         Some(match command {
-            Command::SetSettings { settings } if old => ("settings-set", settings.changes(&self.settings)?),
-            Command::ChangeUser { name, change: UserChange::Role { role: new, accounts, virtual_accounts } } if old => {
+            Command::SetSettings { settings } => ("settings-set", settings.changes(&self.settings)?),
+            Command::ChangeUser { name, change: UserChange::Role { role: new, accounts, virtual_accounts } } => {
                 ("user-role", changed_value(name, &role_of(self.user(name)?), &role(*new, accounts, virtual_accounts)))
             }
-            Command::SetContact { account: id, contact } if old => {
+            Command::SetContact { account: id, contact } => {
                 ("account-contact", changed_value(&account(*id), &self.account(*id)?.contact, contact))
             }
-            Command::SetLocation { instance: id, location } if old => (
+            Command::SetLocation { instance: id, location } => (
                 "instance-location",
                 changed_value(&instance(*id), self.instance(*id)?.location.as_deref().unwrap_or_default(), location),
             ),
-            Command::SetSyncSchedule { account: id, schedule } if old => (
+            Command::SetSyncSchedule { account: id, schedule } => (
                 "sync-schedule",
                 changed_value(&account(*id), &self.account(*id)?.sync.schedule.to_string(), &schedule.to_string()),
             ),
-            Command::CreateUser { user } if old => ("user-create", format!("{}, {}", user.name, role_of(user))),
-            Command::NoteEvent { event } if event.kind == CLUSTER_OPERATION && self.data_version() >= 3 => {
-                (CLUSTER_OPERATION, event.message.clone())
-            }
-            Command::NoteEvent { event } if old => {
-                ([BACKUP_SAVED, DRILL_PASSED].into_iter().find(|kind| *kind == event.kind)?, event.message.clone())
+            Command::CreateUser { user } => ("user-create", format!("{}, {}", user.name, role_of(user))),
+            Command::NoteEvent { event } => {
+                let is_audited = |&(kind, since): &(&str, u64)| kind == event.kind && self.data_version() >= since;
+                (AUDITED_EVENTS.into_iter().find(is_audited)?.0, event.message.clone())
             }
             Command::AdmitUser { user } => match self.user(&user.name) {
                 Some(known) if known.has_role_of(user) => return None,
@@ -69,14 +69,14 @@ impl State {
             Command::Initialize { administrator, .. } => {
                 ("initialize", format!("administrator {}", administrator.name))
             }
-            Command::SetSettings { settings } => ("settings-set", settings.differences(&self.settings)),
             Command::RaiseIncarnation => ("incarnation-raise", String::new()),
             Command::PutMember { member } => ("member-put", format!("{} (node {})", member.name, member.node_id)),
             Command::RetireMember { node_id } => ("member-retire", format!("node {node_id}")),
             Command::EndCluster { node_id } => ("cluster-end", format!("node {node_id} continues alone")),
             Command::AcknowledgeAlert { key } => ("alert-acknowledge", format!("{} {}", key.kind, key.source)),
-            Command::CreateUser { user } => ("user-create", format!("{}, {}", user.name, user.role)),
-            Command::ChangeUser { name, change } => change.audit_line(name),
+            Command::ChangeUser { name, change: UserChange::Password { .. } } => ("user-password", name.clone()),
+            Command::ChangeUser { name, change: UserChange::Disabled(true) } => ("user-disable", name.clone()),
+            Command::ChangeUser { name, change: UserChange::Disabled(false) } => ("user-enable", name.clone()),
             Command::DeleteUser { name } => ("user-delete", name.clone()),
             Command::BeginSession { user, source, .. } => ("session-begin", format!("{user} from {source}")),
             Command::NoteAccess { access } => return self.access_line(actor, access),
@@ -121,7 +121,6 @@ impl State {
             Command::ActivateAccount { account: id, entitlements, .. } => {
                 ("account-activate", format!("{} with {} licenses", account(*id), entitlements.len()))
             }
-            Command::SetContact { account: id, contact } => ("account-contact", format!("{}: {contact}", account(*id))),
             Command::DeactivateAccount { account: id, reason } => {
                 ("account-deactivate", format!("{}: {reason}", account(*id)))
             }
@@ -171,9 +170,6 @@ impl State {
             Command::RevokeToken { token } => ("token-revoke", format!("token {token}")),
             Command::CompleteSync { account: id, seq, .. } => {
                 ("sync-complete", format!("{} number {seq}", account(*id)))
-            }
-            Command::SetSyncSchedule { account: id, schedule } => {
-                ("sync-schedule", format!("{} {schedule}", account(*id)))
             }
             Command::SetBrowserCertificate { certificate: Some(c) } => {
                 ("browser-certificate-import", c.common_name.clone())
@@ -262,9 +258,6 @@ impl State {
             Command::ConvertOldLicenses { account: id, old } => {
                 ("conversion-start", format!("{}: {}", account(*id), old.len()))
             }
-            Command::SetLocation { instance: id, location } => {
-                ("instance-location", format!("{}: {location}", instance(*id)))
-            }
             #[cfg(feature = "next")]
             Command::NoteUser { name, note } => ("user-note", format!("{name} {note}")),
             Command::AcceptClock { time } => ("clock-accept", format!("{} ms", time.0)),
@@ -278,7 +271,6 @@ impl State {
             | Command::DigestMark { .. }
             | Command::RaiseAlert { .. }
             | Command::ClearAlert { .. }
-            | Command::NoteEvent { .. }
             | Command::BeginSync { .. }
             | Command::FailSync { .. }
             | Command::NoteRejection { .. }
@@ -303,16 +295,19 @@ impl State {
             | Command::EndSession { .. } => return None,
         })
     }
-}
 
-impl UserChange {
-    fn audit_line(&self, name: &str) -> AuditLine {
-        match self {
-            Self::Password { .. } => ("user-password", name.to_owned()),
-            Self::Role { role, .. } => ("user-role", format!("{name}, {role}")),
-            Self::Disabled(true) => ("user-disable", name.to_owned()),
-            Self::Disabled(false) => ("user-enable", name.to_owned()),
-        }
+    pub(crate) fn audited_account(&self, id: AccountId) -> String {
+        self.account(id).map_or_else(|| format!("#{id}"), |account| account.name.clone())
+    }
+
+    fn audited_va(&self, id: VirtualAccountId) -> String {
+        let path = |va: &VirtualAccount| format!("{}/{}", self.audited_account(va.account), va.name);
+        self.virtual_account(id).map_or_else(|| format!("#{id}"), path)
+    }
+
+    pub(crate) fn audited_instance(&self, id: InstanceId) -> String {
+        let name = |known: &Instance| format!("{} (instance {id}) of {}", known.name(), self.audited_va(known.va));
+        self.instance(id).map_or_else(|| format!("instance {id}"), name)
     }
 }
 

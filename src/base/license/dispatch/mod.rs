@@ -107,13 +107,7 @@ impl<'a> Apply<'a> {
         self.settle_pools();
         if !matches!(outcome, Outcome::Refused(_)) {
             self.add_rule_events(rule_events);
-        }
-        if let Some((action, detail)) = line
-            && !matches!(outcome, Outcome::Refused(_))
-        {
-            // Each changed setting has its own entry, and a long change has several.
-            let entries = if self.state.data_version() >= 2 { usize::MAX } else { 1 };
-            detail.splitn(entries, '\n').for_each(|detail| self.audit(action, detail));
+            line.inspect(|(action, detail)| self.audit_each_line(action, detail));
         }
         outcome
     }
@@ -133,12 +127,7 @@ impl<'a> Apply<'a> {
                 self.resume(*node_id, *term, cause, *planned, *gap_ms)
             }
             Command::DigestMark { .. } | Command::PassTime => Ok(Outcome::Done),
-            Command::UseDataVersion { version } => {
-                let lost = self.state.events_lost();
-                let done = self.use_data_version(*version);
-                self.state.meta.events_lost = lost.filter(|_| self.state.has_orders());
-                done
-            }
+            Command::UseDataVersion { version } => self.use_data_version(*version),
             #[cfg(feature = "next")]
             Command::NoteUser { name, note } => self.note_user(name, note),
             Command::RaiseIncarnation => self.raise_incarnation(),

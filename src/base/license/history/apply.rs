@@ -234,4 +234,12 @@ impl Apply<'_> {
         self.event(event.severity, event.account, &event.kind, message);
         Ok(Outcome::Done)
     }
+
+    /// Each changed setting has its own entry, and a long change has several.
+    pub fn audit_each_line(&mut self, action: &str, detail: &str) {
+        if !self.state.has_policies() {
+            return self.audit(action, detail);
+        }
+        detail.split('\n').for_each(|line| self.audit(action, line));
+    }
 }

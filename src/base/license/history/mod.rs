@@ -14,6 +14,7 @@ pub use limits::{
 pub use records::{Deleted, DeletedKind, Event, HistoryGap, NewEvent, Severity, Subject, Subjects, Topic, is_person};
 
 use crate::basics::{AccountId, EventSeq, Millis, Place, VirtualAccountId};
+use crate::frozen::version_3;
 use crate::state::State;
 
 impl State {
@@ -64,11 +65,11 @@ impl State {
         self.gaps.get(&(id, topic)).map(|gap| gap.day).max(earlier.map(|until| until.0 / Millis::DAY))
     }
 
-    /// See [`Meta::events_lost`].
+    /// See [`crate::Meta::events_lost`].
     pub(crate) fn events_lost(&self) -> Option<Millis> {
-        if self.has_orders() {
-            return self.meta.events_lost;
+        if !self.has_orders() {
+            return version_3::events_lost(self);
         }
-        self.events.get_min().filter(|(seq, _)| *seq > 1).map(|(_, oldest)| oldest.at)
+        self.meta.events_lost
     }
 }

@@ -78,6 +78,10 @@ impl Event {
         })
     }
 
+    pub(crate) fn is_transfer(&self) -> bool {
+        matches!(self.kind.as_str(), "license-transferred" | "instance-transferred")
+    }
+
     /// For a transfer, the part of the message before the virtual accounts.
     pub(crate) fn transferred(&self) -> Option<&str> {
         let words = match self.kind.as_str() {

@@ -82,6 +82,11 @@ impl State {
         let left = pool.purchased_at(after);
         !recent.is_empty() && recent.iter().all(|day| day.peak <= left)
     }
+
+    /// The end of the grace period after `end`, as alerts name it. `None` if there is no grace period.
+    pub(crate) fn grace_stop(&self, end: Millis, grace: u64) -> Option<Millis> {
+        (self.has_pool_grace() && grace > 0).then(|| end.plus(grace))
+    }
 }
 
 impl Index {

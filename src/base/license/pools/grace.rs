@@ -5,6 +5,7 @@
 
 use super::Pool;
 use crate::basics::{AccountId, LicenseId, Millis, VirtualAccountId};
+use crate::frozen::version_8;
 use crate::state::State;
 use crate::terms::{ENFORCE_AFTER, License, Policy};
 use std::cmp::Reverse;
@@ -69,6 +70,9 @@ impl State {
         grace: u64,
         pools: impl Iterator<Item = &'a Pool>,
     ) -> Option<Millis> {
+        if !self.has_exact_grace() {
+            return version_8::unpaid_since(self, va, license, grace, pools);
+        }
         let now = self.meta.expiry;
         let coverage = self.present_coverage(va, license.id);
         if coverage.is_enough {
@@ -79,7 +83,7 @@ impl State {
             let ends: BTreeSet<_> = pools.flat_map(|pool| pool.recent_ends(grace, now)).collect();
             let fits = |grace| self.fits_grace(va, license, grace);
             let needed = || ends.iter().find(|end| !fits(now.0 - end.0));
-            (self.has_exact_grace() && fits(grace)).then(needed).flatten().or(ends.last()).copied()
+            fits(grace).then(needed).flatten().or(ends.last()).copied()
         })
     }
 

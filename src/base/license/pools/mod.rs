@@ -22,7 +22,7 @@ pub use usage_days::{UsageDay, UsageHistory};
 use crate::alerts::{Alert, AlertKey, AlertKind};
 use crate::basics::{LicenseId, Millis, VirtualAccountId};
 use crate::state::State;
-use crate::terms::{Term, normal, place_renewals, quantity_at};
+use crate::terms::{Term, place_renewals, take_terms};
 
 impl State {
     pub fn pool(&self, va: VirtualAccountId, license: LicenseId) -> Option<&Pool> {
@@ -50,20 +50,15 @@ impl State {
         start: Option<Millis>,
     ) -> Result<[Vec<Term>; 2], u64> {
         let now = self.meta.expiry;
-        let mut left = self.pool(va, license).map(|pool| pool.terms.clone()).unwrap_or_default();
-        let next = || left.iter().map(|term| term.start).find(|start| *start > now);
-        let start = start.or_else(|| next().filter(|_| self.has_orders() && quantity_at(&left, now) == 0));
-        let chosen = |term: &&mut Term| match start {
-            Some(start) => term.start.0 / Millis::DAY == start.0 / Millis::DAY && term.in_force(now.max(term.start)),
-            None => term.in_force(now),
-        };
-        let mut wanted = quantity;
-        let moved = normal(left.iter_mut().filter(chosen).map(|term| term.take(&mut wanted)).collect());
-        if wanted > 0 {
-            return Err(quantity - wanted);
+        let pool = self.pool(va, license);
+        let terms = pool.map(|pool| pool.terms.clone()).unwrap_or_default();
+        if !self.has_orders() {
+            return take_terms(terms, quantity, start, now);
         }
-        let (later, left) = left.into_iter().partition(|term| self.has_orders() && term.start > now);
-        let mut places = place_renewals(vec![moved, normal(left)], later).into_iter();
+        let start = start.or_else(|| pool.filter(|pool| pool.purchased_at(now) == 0)?.next_start(now));
+        let [moved, left] = take_terms(terms, quantity, start, now)?;
+        let (later, left) = left.into_iter().partition(|term| term.start > now);
+        let mut places = place_renewals(vec![moved, left], later).into_iter();
         Ok([(); 2].map(|()| places.next().unwrap_or_default()))
     }
 

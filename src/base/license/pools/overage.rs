@@ -6,6 +6,7 @@
 //! products are.
 
 use crate::basics::{LicenseId, VirtualAccountId};
+use crate::frozen::version_3;
 use crate::state::State;
 use crate::terms::{License, OverUse};
 use std::collections::BTreeMap;
@@ -14,11 +15,14 @@ impl State {
     /// How many more of a license the products of a virtual account can take. `None`: no limit.
     #[must_use]
     pub fn free(&self, va: VirtualAccountId, license: LicenseId) -> Option<u64> {
+        if !self.has_orders() {
+            return version_3::free(self, va, license);
+        }
         let here = self.free_in(va, license)?;
         let missing_elsewhere = |id: &LicenseId| self.missing_elsewhere(va, *id);
         let group = self.group(&license);
         let free = group.iter().filter_map(missing_elsewhere).fold(here, u64::saturating_sub);
-        if free == here || !self.has_orders() {
+        if free == here {
             return Some(free);
         }
         // Its own licenses are needed only for what they can cover.

@@ -91,7 +91,10 @@ impl State {
                 }
             }
         }
-        for (to, _) in borrowers.iter().filter(|_| self.has_orders()) {
+        if !self.has_orders() {
+            return (loans, spare);
+        }
+        for (to, _) in &borrowers {
             while spare[to] < 0 && make_room(*to, &borrowers, &mut loans, &mut spare) {}
         }
         (loans, spare)

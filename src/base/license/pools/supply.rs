@@ -207,7 +207,10 @@ impl State {
 
     /// When the grace of a holder with this rank is over. `None`: never.
     pub(crate) fn grace_ends(&self, va: VirtualAccountId, license: &License, rank: u64) -> Option<Millis> {
-        let policy = Some(&license.policy).filter(|policy| policy.ends() && self.has_orders())?;
+        let policy = &license.policy;
+        if !self.has_orders() || !policy.ends() {
+            return None;
+        }
         Some(self.lasts_until(va, license.id, rank, policy.over_use)?.plus(policy.grace()))
     }
 
@@ -249,7 +252,7 @@ impl State {
     /// When a product that enforces its term stops, under a policy that takes no license away. Overage is granted in any
     /// virtual account, so the terms of the whole account count. `None`: never, or the policy sets the date itself.
     pub(crate) fn enforced_until(&self, license: &License) -> Option<Millis> {
-        if license.policy.ends() || !self.has_orders() {
+        if !self.has_orders() || license.policy.ends() {
             return None;
         }
         Some(self.account_paid_until(license)?.plus(license.policy.grace()))
@@ -267,7 +270,10 @@ impl State {
 
     /// The part of a shortage that the end of a term has caused, and no transfer of it or of its renewal.
     pub(crate) fn shortage_by_term(&self, account: AccountId, pool: &Pool) -> u64 {
-        let Some(since) = pool.out_of_compliance_since.filter(|_| self.has_orders()) else { return 0 };
+        if !self.has_orders() {
+            return 0;
+        }
+        let Some(since) = pool.out_of_compliance_since else { return 0 };
         let (now, group) = (self.meta.expiry, &[vec![pool.license], self.lenders(pool.license)].concat());
         let terms = |va| group.iter().filter_map(move |id| self.pool(va, *id)).flat_map(|pool| &pool.terms);
         let renewed_elsewhere = |term: &Term| {

@@ -1,7 +1,7 @@
 //! Which holders and waiters a change of rules affects.
 
 use crate::allocation::{MemberKind, RuleChanges};
-use crate::basics::{InstanceId, LicenseId, Refusal, VirtualAccountId};
+use crate::basics::{InstanceId, LicenseId, Refusal, VirtualAccountId, names};
 use crate::command::Command;
 use crate::products::Instance;
 use crate::queue::Turn;
@@ -20,8 +20,32 @@ pub struct AffectedProduct {
     pub effect: String,
 }
 
-/// What the rules mean for a product, with the deciding rule.
-type Standing = (&'static str, Option<String>);
+/// What the rules mean for a product.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Effect {
+    CannotGetAgain,
+    OverCap,
+    CannotBorrowAgain,
+    InReservation,
+    Denied,
+    Served,
+    BehindCap,
+    BehindReservation,
+}
+
+names!(Effect {
+    Self::CannotGetAgain => "keeps the license, but cannot get it again",
+    Self::OverCap => "keeps the license, but is over a cap",
+    Self::CannotBorrowAgain => "keeps the license, but cannot borrow it again",
+    Self::InReservation => "keeps the license, which then goes to a reservation",
+    Self::Denied => "is denied, and leaves the queue",
+    Self::Served => "gets its seats",
+    Self::BehindCap => "waits until it is below a cap",
+    Self::BehindReservation => "waits behind a reservation",
+});
+
+/// An effect with its deciding rule.
+type Standing = (Effect, Option<String>);
 
 impl State {
     /// The products for which the rules of `after` mean something else than the present ones. Waiters come first.
@@ -37,10 +61,10 @@ impl State {
                     true => state.waiter_standing(state.instance(instance)?, state.license(license)?, count),
                     false => state.holder_standing(state.instance(instance)?, state.license(license)?),
                 };
-                if let Some((words, rule)) = standing(after)
-                    && standing(self).is_none_or(|(before, _)| before != words)
+                if let Some((kind, rule)) = standing(after)
+                    && standing(self).is_none_or(|(before, _)| before != kind)
                 {
-                    let mut effect = rule.map_or_else(|| words.to_owned(), |rule| format!("{words} ({rule})"));
+                    let mut effect = rule.map_or_else(|| kind.to_string(), |rule| format!("{kind} ({rule})"));
                     // Addresses are only stored once a group has a subnet.
                     if after
                         .instance(instance)
@@ -58,25 +82,24 @@ impl State {
     fn holder_standing(&self, holder: &Instance, license: &License) -> Option<Standing> {
         let count = holder.count(license.id);
         let mut pools = self.supplying(holder, license.id, count);
-        let (words, rule) = if let Some(rule) = pools.find_map(|id| self.barring_rule(holder, id)) {
-            ("keeps the license, but cannot get it again", rule)
+        let (effect, rule) = if let Some(rule) = pools.find_map(|id| self.barring_rule(holder, id)) {
+            (Effect::CannotGetAgain, rule)
         } else if let Some(cap) = self.exceeded_cap(holder, license.id, count) {
-            ("keeps the license, but is over a cap", cap.to_string())
+            (Effect::OverCap, cap.to_string())
         } else if holder.seat(license.id).is_some_and(|seat| seat.until.is_some()) {
-            ("keeps the license, but cannot borrow it again", self.rule_against_borrowing(holder, license, count)?)
+            (Effect::CannotBorrowAgain, self.rule_against_borrowing(holder, license, count)?)
         } else if self.most_reserved(holder, license.id) > self.free(holder.va, license.id)? {
-            ("keeps the license, which then goes to a reservation", self.occupied_reservations(holder, license)?)
+            (Effect::InReservation, self.occupied_reservations(holder, license)?)
         } else {
             return None;
         };
-        Some((words, Some(rule)))
+        Some((effect, Some(rule)))
     }
 
     fn waiter_standing(&self, waiter: &Instance, license: &License, count: u64) -> Option<Standing> {
-        const DENIED: &str = "is denied, and leaves the queue";
         if let Some(rule) = self.barring_rule(waiter, license.id) {
             let is_pending = self.may_soon_be_allowed(waiter, license.id, self.now());
-            return (!is_pending).then_some((DENIED, Some(rule)));
+            return (!is_pending).then_some((Effect::Denied, Some(rule)));
         }
         let demands = self.demands_of(waiter.id);
         let demand = demands.iter().find(|demand| demand.counts.contains(&(license.id, count)))?;
@@ -85,11 +108,11 @@ impl State {
         match self.turn(demand, self.now()) {
             // Another license of the demand has the denial.
             _ if self.excluded(demand).next().is_some() => None,
-            Turn::Never(..) => Some((DENIED, cap.or_else(reservations))),
-            Turn::Now => Some(("gets its seats", None)),
-            Turn::Later if cap.is_some() => Some(("waits until it is below a cap", cap)),
+            Turn::Never(..) => Some((Effect::Denied, cap.or_else(reservations))),
+            Turn::Now => Some((Effect::Served, None)),
+            Turn::Later if cap.is_some() => Some((Effect::BehindCap, cap)),
             Turn::Later if self.most_reserved(waiter, license.id) > 0 => {
-                Some(("waits behind a reservation", Some(reservations()?)))
+                Some((Effect::BehindReservation, Some(reservations()?)))
             }
             Turn::Later => None,
         }

@@ -96,6 +96,12 @@ impl State {
         let connect = connect.then_some(AlertKind::FailedToConnect);
         connect.into_iter().chain(renew.then_some(AlertKind::FailedToRenew))
     }
+
+    /// How many instances of a virtual account have each kind of failure.
+    pub(crate) fn failure_counts(&self, va: VirtualAccountId) -> [(AlertKind, usize); 2] {
+        let count = |kind| self.index.failed(kind).get(&va).map_or(0, OrdSet::len);
+        [AlertKind::FailedToConnect, AlertKind::FailedToRenew].map(|kind| (kind, count(kind)))
+    }
 }
 
 /// The difference of an instance between two states.

@@ -181,11 +181,10 @@ impl State {
     pub fn waits_at(&self, id: InstanceId, now: Millis) -> Option<u64> {
         let (waiter, instance) = self.waiter(id).zip(self.instance(id))?;
         let places = waiter.counts.iter().map(|(license, _)| self.place(waiter, *license));
-        let place = if self.waits_separately(id) { places.min() } else { places.max() };
-        place.filter(|_| match self.has_backfill() {
-            true => self.demands_of(id).iter().all(|demand| self.turn(demand, now) == Turn::Later),
-            false => self.must_wait(instance, &waiter.counts, now),
-        })
+        if !self.goes_on_waiting(instance, waiter, now) {
+            return None;
+        }
+        if self.waits_separately(id) { places.min() } else { places.max() }
     }
 
     /// The instances that lose a seat, a place or their existence by silence, sorted by id, each with its shortest

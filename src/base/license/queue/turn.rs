@@ -3,9 +3,10 @@
 use super::add_ons::{Jam, Unwinding};
 use super::forecast::Forecast;
 use super::plan::Plan;
-use super::{Demand, MAX_WAITERS};
+use super::{Demand, MAX_WAITERS, Waiter};
 use crate::allocation::{RuleTarget, Substitution};
 use crate::basics::{Cause, Denial, LicenseId, Millis, VirtualAccountId};
+use crate::frozen::version_4;
 use crate::products::Instance;
 use crate::state::State;
 use crate::terms::{License, OverUse};
@@ -200,6 +201,28 @@ impl State {
             let missing = after.missing(instance, &counts);
             !missing.is_empty() && missing != before.missing(instance, &counts)
         })
+    }
+
+    /// How many of the `free` licenses the waiters leave for a request.
+    pub(crate) fn left_by_queue(
+        &self,
+        instance: &Instance,
+        license: LicenseId,
+        free: u64,
+        admission: &Admission,
+    ) -> u64 {
+        if !self.has_backfill() {
+            return version_4::after_queue(self, instance, license, free);
+        }
+        admission.kept.iter().find(|(id, _)| *id == license).map_or(free, |(_, kept)| kept.leaves(free))
+    }
+
+    /// Whether the next request of a waiter would end no part of its wait.
+    pub(crate) fn goes_on_waiting(&self, instance: &Instance, waiter: &Waiter, now: Millis) -> bool {
+        if !self.has_backfill() {
+            return version_4::must_wait(self, instance, &waiter.counts, now);
+        }
+        self.demands_of(instance.id).iter().all(|demand| self.turn(demand, now) == Turn::Later)
     }
 }
 

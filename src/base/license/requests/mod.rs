@@ -156,9 +156,6 @@ impl State {
         let (mut within, never) = (u64::MAX, Millis(u64::MAX));
         licenses.extend(instance.usage.iter().enumerate().filter_map(|(n, (id, count))| {
             let license = self.license(*id)?;
-            let lease = instance.seat(*id).map_or(0, |seat| seat.lease_seconds);
-            let shortened =
-                Some(license.policy.lease_seconds).filter(|new| (1..lease).contains(new) && self.has_orders());
             // A repeated answer promises no more than the first, even after a renewal.
             let told = instance.claim(*id).and_then(|claim| claim.until).filter(|until| *until != never);
             let status = LicenseStatus {
@@ -166,7 +163,7 @@ impl State {
                 name: license.name.clone(),
                 count: *count,
                 in_compliance: uncovered & (1 << n) == 0,
-                lease_seconds: shortened.unwrap_or(lease),
+                lease_seconds: instance.seat(*id).map_or(0, |seat| self.promised_lease(seat, license)),
                 attributes: license.policy.attributes.clone(),
                 borrowed_until: instance.seat(*id).and_then(|seat| seat.until),
                 paid_until: self.paid_until(instance, *id),

@@ -29,8 +29,10 @@ impl State {
     }
 
     pub(crate) fn paid_until(&self, instance: &Instance, license: LicenseId) -> Option<Millis> {
-        let rank = self.has_orders().then(|| self.rank(instance, license))?;
-        self.lasts_until(instance.va, license, rank, OverUse::Refuse)
+        if !self.has_orders() {
+            return None;
+        }
+        self.lasts_until(instance.va, license, self.rank(instance, license), OverUse::Refuse)
     }
 
     /// When a product must stop using a license by itself. Which of several seats ends, the server says at a renewal.

@@ -19,7 +19,10 @@ use crate::terms::{License, OverUse};
 impl State {
     /// Why an instance cannot take `needed` more, if there is more to say than that all are in use.
     pub(crate) fn cause(&self, instance: &Instance, license: &License, needed: u64) -> Option<Cause> {
-        let (va, id, now) = (instance.va, license.id, self.has_orders().then_some(self.meta.expiry)?);
+        if !self.has_orders() {
+            return None;
+        }
+        let (va, id, now) = (instance.va, license.id, self.meta.expiry);
         let missing = needed.saturating_sub(self.free_in(va, id).unwrap_or(0));
         if missing == 0 {
             return Some(if self.free(va, id) >= Some(needed) { Cause::Reserved } else { Cause::HeldAfterTransfer });
@@ -107,6 +110,14 @@ impl State {
         let removed = self.unreturned.values().filter(|kept| !kept.held_back && own(kept.product.va));
         let instances = self.virtual_accounts(id).flat_map(|va| self.instances_of(va.id, None));
         removed.count() + instances.flat_map(|one| one.seats.iter()).filter(|seat| seat.until.is_some()).count()
+    }
+
+    /// The lease that the holder of a seat is told. The vendor may have shortened it since the seat was taken.
+    pub(crate) fn promised_lease(&self, seat: &Seat, license: &License) -> u64 {
+        if !self.has_orders() || license.policy.lease_seconds == 0 {
+            return seat.lease_seconds;
+        }
+        seat.lease_seconds.min(license.policy.lease_seconds)
     }
 }
 

@@ -122,17 +122,6 @@ impl Settings {
         });
         lines.reduce(|all, line| format!("{all}\n{line}"))
     }
-
-    /// The same for version 1 of the data: only names and new values.
-    pub(crate) fn differences(&self, old: &Self) -> String {
-        let [new, old] = [self, old].map(|s| s.texts().into_iter().map(|(name, text)| (name, text.replace('\n', " "))));
-        let changed = new.zip(old).filter(|(new, old)| new != old);
-        let named = changed.map(|((name, value), _)| match name {
-            "vendor-root" | "proxy-login" => name.to_owned(),
-            _ => format!("{name}={value}"),
-        });
-        named.collect::<Vec<_>>().join(" ")
-    }
 }
 
 /// Accepts an empty text, an address, or a host name (RFC 1123, section 2.1).

@@ -53,6 +53,8 @@ pub(crate) struct Apply<'a> {
     pub ended: Vec<(VirtualAccountId, LicenseId, Millis)>,
     /// The licenses that were just granted, if they can take substitutes from others.
     pub taken: Vec<(VirtualAccountId, LicenseId)>,
+    /// The grace periods that the open alerts still name, of licenses whose policy has just changed.
+    pub former_graces: Vec<(LicenseId, u64)>,
     /// See [`Command::WithSource`].
     pub source: Option<String>,
     /// See [`Command::WithHost`].
@@ -76,6 +78,7 @@ impl<'a> Apply<'a> {
             short: Vec::new(),
             ended: Vec::new(),
             taken: Vec::new(),
+            former_graces: Vec::new(),
             source: None,
             host: None,
             enforces: false,

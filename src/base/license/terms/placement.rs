@@ -2,6 +2,8 @@
 
 use super::{Billing, RENEWAL_GAP, Term};
 use crate::basics::Millis;
+use crate::frozen::version_5;
+use crate::state::State;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -56,7 +58,7 @@ const BY_SERIES: [Sign; 3] = [
     |old, new| old.same_series(new) && old.start == new.start,
     |old, new| old.same_series(new) && (old.in_force(new.start) || new.in_force(old.start)),
 ];
-const BY_DATES: [Sign; 2] = [
+pub(crate) const BY_DATES: [Sign; 2] = [
     |old, new| (old.start, old.end, old.billing) == (new.start, new.end, new.billing),
     |old, new| (old.start, old.billing) == (new.start, new.billing),
 ];
@@ -74,7 +76,11 @@ const BY_REPLAY: [Sign; 2] = [
 ];
 
 /// Takes from `terms` what each place has `held` before. What is not recognized stays in `held`.
-fn recognize(held: &mut [Vec<Term>], terms: &mut [Term], signs: &[impl Fn(&Term, &Term) -> bool]) -> Vec<Vec<Term>> {
+pub(crate) fn recognize(
+    held: &mut [Vec<Term>],
+    terms: &mut [Term],
+    signs: &[impl Fn(&Term, &Term) -> bool],
+) -> Vec<Vec<Term>> {
     let mut kept = vec![Vec::new(); held.len()];
     for same in signs {
         for (held, kept) in held.iter_mut().zip(&mut kept) {
@@ -104,25 +110,22 @@ fn recognize_replayed(held: &mut [Vec<Term>], terms: &mut [Term], now: Millis) -
     recognize(held, terms, &signs)
 }
 
-/// Distributes the terms of central among places that have `held` others. The last place is the default one. With the
-/// time `replays_at`, from data version 6, replayed orders stay in their places, too.
-pub(crate) fn share(mut held: Vec<Vec<Term>>, mut terms: Vec<Term>, replays_at: Option<Millis>) -> Vec<Vec<Term>> {
+/// Takes from `terms` what each place has `held` before, by series and by dates.
+pub(crate) fn recognize_known(held: &mut [Vec<Term>], terms: &mut [Term]) -> Vec<Vec<Term>> {
     // Of a term that was split, the earlier places keep the part that lasts longer.
     terms.sort_by_key(|term| Reverse(term.end.unwrap_or(Millis(u64::MAX))));
-    let mut kept = recognize(&mut held, &mut terms, &[&BY_SERIES[..], &BY_DATES].concat());
-    if let Some(now) = replays_at {
-        let replayed = recognize_replayed(&mut held, &mut terms, now);
-        kept = kept.into_iter().zip(replayed).map(|(kept, replayed)| normal([kept, replayed].concat())).collect();
-    }
-    place_renewals(kept, terms)
+    recognize(held, terms, &[&BY_SERIES[..], &BY_DATES].concat())
 }
 
-/// The same before data version 4, where renewals go to the default place.
-pub(crate) fn share_by_dates(mut held: Vec<Vec<Term>>, mut terms: Vec<Term>) -> Vec<Vec<Term>> {
-    held.pop();
-    let mut kept = recognize(&mut held, &mut terms, &BY_DATES);
-    kept.push(normal(terms));
-    kept
+/// Distributes the terms of central among places that have `held` others. The last place is the default one.
+pub(crate) fn share_terms(state: &State, mut held: Vec<Vec<Term>>, mut terms: Vec<Term>) -> Vec<Vec<Term>> {
+    if !state.has_allocation() {
+        return version_5::share_terms(state, held, terms);
+    }
+    let known = recognize_known(&mut held, &mut terms);
+    let replayed = recognize_replayed(&mut held, &mut terms, state.now());
+    let kept = known.into_iter().zip(replayed).map(|(known, replayed)| normal([known, replayed].concat()));
+    place_renewals(kept.collect(), terms)
 }
 
 /// Adds each `new` term to the places with a term that it continues, and the rest to the last place. A term continues
@@ -157,6 +160,23 @@ pub(crate) fn place_renewals(mut places: Vec<Vec<Term>>, new: Vec<Term>) -> Vec<
         open.extend(parts);
     }
     places.into_iter().map(normal).collect()
+}
+
+/// Splits `quantity` off the terms that start on the day of `start`, or else off those in force. Returns the part and
+/// the rest, or the quantity of these terms if it is too low.
+pub(crate) fn take_terms(
+    mut terms: Vec<Term>,
+    quantity: u64,
+    start: Option<Millis>,
+    now: Millis,
+) -> Result<[Vec<Term>; 2], u64> {
+    let is_chosen = |term: &&mut Term| match start {
+        Some(start) => term.start.0 / Millis::DAY == start.0 / Millis::DAY && term.in_force(now.max(term.start)),
+        None => term.in_force(now),
+    };
+    let mut wanted = quantity;
+    let taken = terms.iter_mut().filter(is_chosen).map(|term| term.take(&mut wanted)).collect();
+    if wanted > 0 { Err(quantity - wanted) } else { Ok([taken, terms].map(normal)) }
 }
 
 #[cfg(test)]

@@ -191,10 +191,12 @@ impl<'a> Plan<'a> {
     }
 
     fn with_next_step(&self, view: View<'_>, refusal: Refusal) -> AdminError {
-        if !refusal.needs_overage_limit() {
-            return refusal.into();
+        let needs_limit = refusal.needs_overage_limit();
+        // Its field is that of a single rule, not of this request.
+        let error = AdminError::from(Refusal { field: "", ..refusal });
+        if !needs_limit {
+            return error;
         }
-        let error = AdminError::from(refusal);
         match self.changes.reserved_without_limit(view.state) {
             // The table could remove a limit that the command has set.
             Some(license) if self.has_overage_table => {

@@ -19,9 +19,7 @@ impl Apply<'_> {
     pub fn create_user(&mut self, user: &User) -> Done {
         self.check_user(user)?;
         self.check_scope(user.role, &user.accounts, &user.virtual_accounts)?;
-        // People cannot tell "Ann" from "ann" in the audit log.
-        let similar = |known: &&User| self.state.data_version() >= 2 && known.name.eq_ignore_ascii_case(&user.name);
-        if let Some(known) = self.state.user(&user.name).or_else(|| self.state.users().find(similar)) {
+        if let Some(known) = self.namesake(&user.name) {
             return Err(refuse(Reason::Exists, format!("There already is a user \"{}\".", known.name)).at("name"));
         }
         if self.state.users.len() >= MAX_USERS {
@@ -39,8 +37,7 @@ impl Apply<'_> {
         let Some(entry) = &user.directory else { return Err(refuse(Reason::Invalid, "This is a local user.")) };
         inputs::text("subject", &entry.subject, MAX_MESSAGE)?;
         entry.token.iter().try_for_each(|token| self.check_long_sealed("token of the provider", token))?;
-        let similar = || self.state.users().find(|known| known.name.eq_ignore_ascii_case(&user.name));
-        let Some(known) = self.state.user(&user.name).or_else(similar).cloned() else { return self.create_user(user) };
+        let Some(known) = self.namesake(&user.name).cloned() else { return self.create_user(user) };
         if known.directory.as_ref().is_none_or(|own| (own.directory, &own.subject) != (entry.directory, &entry.subject))
         {
             return Err(refuse(
@@ -271,7 +268,7 @@ impl Apply<'_> {
         virtual_accounts: &[VirtualAccountId],
     ) -> Result<(), Refusal> {
         let fits = role.fits(accounts.len(), virtual_accounts.len());
-        if !fits && self.state.data_version() >= 2 {
+        if !fits && self.state.has_policies() {
             return Err(refuse(Reason::Invalid, format!("The role {role} {}.", role.needs())).at("accounts"));
         }
         if !fits || accounts.len() > MAX_USER_SCOPE || virtual_accounts.len() > MAX_USER_SCOPE {
@@ -311,6 +308,14 @@ impl Apply<'_> {
             let sessions_ended = self.now.max(user.sessions_ended.plus(1));
             self.store_user(User { sessions_ended, ..user });
         }
+    }
+
+    /// The user with this name in any case, because people cannot tell "Ann" from "ann" in the audit log.
+    fn namesake(&self, name: &str) -> Option<&User> {
+        if !self.state.has_policies() {
+            return self.state.user(name);
+        }
+        self.state.user(name).or_else(|| self.state.users().find(|known| known.name.eq_ignore_ascii_case(name)))
     }
 }
 

@@ -14,15 +14,6 @@ use crate::secrets::Sealed;
 use crate::state::{Apply, Done, Outcome};
 use crate::synchronization::SyncState;
 
-/// Checks a name at central. It is never a part of a path here, so it may contain `/`.
-fn central_name(what: &str, name: &str) -> Result<(), Refusal> {
-    if name.is_empty() || name.trim() != name || name.chars().count() > MAX_CENTRAL_NAME {
-        let message = format!("The {what} must have 1 to {MAX_CENTRAL_NAME} characters, and no space at its ends.");
-        return Err(refuse(Reason::Invalid, message));
-    }
-    inputs::text(what, name, usize::MAX)
-}
-
 impl Apply<'_> {
     /// Requests an account for a virtual account of a smart account.
     pub fn request_account(&mut self, vendor: VendorId, request: &AccountRequest) -> Done {
@@ -78,9 +69,8 @@ impl Apply<'_> {
     }
 
     fn check_central_names(&self, smart_account: &str, virtual_account: &str) -> Result<(), Refusal> {
-        let check = if self.state.data_version() >= 6 { central_name } else { inputs::name };
-        check("smart account", smart_account).map_err(at("smart_account"))?;
-        check("virtual account", virtual_account).map_err(at("virtual_account"))
+        self.check_central_name("smart account", smart_account).map_err(at("smart_account"))?;
+        self.check_central_name("virtual account", virtual_account).map_err(at("virtual_account"))
     }
 
     /// No account but `own` may use this virtual account of central.
@@ -379,5 +369,17 @@ impl Apply<'_> {
             change(account);
             self.state.index.move_sync(id, watched, account.sync.watched());
         }
+    }
+
+    /// Checks a name at central. It is never a part of a path here, so it may contain `/`.
+    fn check_central_name(&self, what: &str, name: &str) -> Result<(), Refusal> {
+        if !self.state.has_allocation() {
+            return inputs::name(what, name);
+        }
+        if name.is_empty() || name.trim() != name || name.chars().count() > MAX_CENTRAL_NAME {
+            let message = format!("The {what} must have 1 to {MAX_CENTRAL_NAME} characters, and no space at its ends.");
+            return Err(refuse(Reason::Invalid, message));
+        }
+        inputs::text(what, name, usize::MAX)
     }
 }

@@ -38,9 +38,9 @@ impl Apply<'_> {
         }
         for pool in self.state.pools(id).cloned().collect::<Vec<_>>() {
             self.alert_shortage(&pool);
-            self.alert_terms(&pool);
+            self.alert_terms(&pool, self.announced_stop(&pool));
         }
-        self.alert_instances(id);
+        self.alert_instances(id, self.state.failure_counts(id));
         let message = format!("Virtual account \"{}\" is now named \"{name}\".", va.name);
         self.inform_about(va.account, "virtual-account-renamed", message, smallvec![Subject::VirtualAccount(id)]);
         Ok(Outcome::Done)

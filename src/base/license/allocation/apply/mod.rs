@@ -7,24 +7,20 @@ mod rule_file;
 mod rule_uses;
 
 use super::limits::{MAX_ALLOCATION_RULES, RULES_SETTLE};
-use super::{
-    AllocationRule, Domains, MAX_SEAT_RULES, Memberships, PoolRules, RuleKind, RuleRevision, RuleTarget, RuleValue,
-    SeatRules,
-};
+use super::{AllocationRule, Domains, Memberships, PoolRules, RuleKind, RuleRevision, RuleTarget, RuleValue};
 use crate::basics::{
     AccountId, LicenseId, MAX_COUNT, MAX_NAME, PoolKey, Reason, Refusal, VirtualAccountId, at, inputs, refuse,
 };
+use crate::frozen::version_5;
 use crate::history::{Severity, Subject};
 use crate::state::{Apply, Done, Outcome, State};
 use crate::terms::{MAX_TOLERATED, OverUse};
 
-const LIMIT_OVERAGE_FIRST: &str = " To reserve it, set an overage limit first.";
-
 impl Refusal {
-    /// Whether a reservation was refused because its license has no overage limit. The stored reason cannot tell.
+    /// Whether a reservation was refused because its license has no overage limit. A stored refusal cannot tell.
     #[must_use]
     pub fn needs_overage_limit(&self) -> bool {
-        self.message.ends_with(LIMIT_OVERAGE_FIRST)
+        (self.reason, self.field) == (Reason::State, "license")
     }
 }
 
@@ -38,8 +34,11 @@ impl Apply<'_> {
             let name = if rule.name.is_empty() { "everyone" } else { &rule.name };
             return Err(refuse(Reason::NotFound, format!("\"{license}\" has no such rule for {name}.")));
         }
+        if before.is_none() {
+            self.check_room_for_rule(pool)?;
+        }
         if count > before {
-            self.check_target(&rule, before.is_none())?;
+            self.check_target(&rule)?;
             self.check_not_overridden(&rule)?;
             self.check_count(&rule)?;
         }
@@ -86,17 +85,22 @@ impl Apply<'_> {
         Ok(AllocationRule { va, license, kind, target, name, count: count.unwrap_or(0) })
     }
 
-    /// Checks for whom a rule is, and that its pool has room for it.
-    pub fn check_target(&self, rule: &AllocationRule, is_new: bool) -> Result<(), Refusal> {
-        let rules = self.state.stored_rules((rule.va, rule.license)).map_or(0, PoolRules::len);
-        let (limit, what) = if self.state.has_allocation() {
-            (MAX_ALLOCATION_RULES, "rules; use groups")
-        } else {
-            (MAX_SEAT_RULES, "reservations and caps")
-        };
-        if is_new && rules >= limit {
-            return Err(refuse(Reason::Limit, format!("A license has at most {limit} {what}.")));
+    fn check_room_for_rule(&self, pool: PoolKey) -> Result<(), Refusal> {
+        let rules = self.state.stored_rules(pool).map_or(0, PoolRules::len);
+        if !self.state.has_allocation() {
+            return version_5::check_room_for_rule(rules);
         }
+        if rules >= MAX_ALLOCATION_RULES {
+            return Err(refuse(
+                Reason::Limit,
+                format!("A license has at most {MAX_ALLOCATION_RULES} rules; use groups."),
+            ));
+        }
+        Ok(())
+    }
+
+    /// Checks for whom a rule is.
+    pub fn check_target(&self, rule: &AllocationRule) -> Result<(), Refusal> {
         if rule.target == RuleTarget::EACH_USER && rule.kind != RuleKind::Cap {
             let message = "Only a cap can be for each user (*). To deny all but some users, add allow rules for those.";
             return Err(refuse(Reason::Invalid, message).at("name"));
@@ -139,7 +143,7 @@ impl Apply<'_> {
         };
         if license.over_use() == OverUse::Allow {
             let mut message = format!("\"{}\" needs no reservation: every product receives it.", license.name);
-            message.extend(self.state.has_allocation().then_some(LIMIT_OVERAGE_FIRST));
+            message.extend(self.state.has_allocation().then_some(" To reserve it, set an overage limit first."));
             return Err(refuse(Reason::State, message).at("license"));
         }
         let purchased = self.state.pool(rule.va, license.id).map_or(0, |pool| pool.purchased);
@@ -168,22 +172,10 @@ impl Apply<'_> {
 
     /// Writes or removes a rule in the table of the present data version. [`Self::index_rules`] must follow.
     pub fn store_rule(&mut self, rule: AllocationRule, exists: bool) {
-        let AllocationRule { va, license, .. } = rule;
-        if let Some(kind) = rule.seat_rule().filter(|_| !self.state.has_allocation()) {
-            let mut counts = self
-                .state
-                .seat_rules
-                .remove(&(va, license), self.changes)
-                .map(|old| old.counts.clone())
-                .unwrap_or_default();
-            match exists {
-                true => counts.insert((kind, rule.name), rule.count),
-                false => counts.remove(&(kind, rule.name)),
-            };
-            if !counts.is_empty() {
-                self.state.seat_rules.put(SeatRules { va, license, counts }, self.changes);
-            }
-            return;
+        if !self.state.has_allocation()
+            && let Some(kind) = rule.seat_rule()
+        {
+            return version_5::store_rule(self, kind, rule, exists);
         }
         let key = rule.key();
 
@@ -215,20 +207,6 @@ impl Apply<'_> {
         }
     }
 
-    /// Converts the rules and users of data version 5.
-    pub fn begin_allocation(&mut self) {
-        while let Some(old) = self.state.seat_rules.remove_first(self.changes) {
-            let pool = (old.va, old.license);
-            let mut rules = Vec::from_iter(self.state.stored_rules(pool).into_iter().flat_map(PoolRules::all).cloned());
-            rules.sort_by_key(|rule| rule.count);
-            for rule in rules {
-                self.merge_rule(AllocationRule { target: self.state.folded(&rule.target), ..rule }, "case");
-            }
-            self.index_rules(pool);
-        }
-        self.regroup_all();
-    }
-
     /// Identifies the users of rules, groups and holders again, if the site's domains have changed.
     pub fn follow_domains(&mut self) {
         let domains = Domains::of(&self.state.settings);
@@ -255,7 +233,7 @@ impl Apply<'_> {
     }
 
     /// Stores a rule whose user has a new key. Of two rules for one user, that with the lower count stays.
-    fn merge_rule(&mut self, mut rule: AllocationRule, ignored: &str) {
+    pub fn merge_rule(&mut self, mut rule: AllocationRule, ignored: &str) {
         if let Some(stored) = self.state.allocation_rules.get(&rule.key()) {
             let mut replaced = AllocationRule::clone(stored);
             if replaced.count <= rule.count {

@@ -58,7 +58,7 @@ impl Apply<'_> {
             }
         }
         for (change, rule) in raised {
-            let checked = self.check_target(&rule, false).and_then(|()| self.check_count(&rule));
+            let checked = self.check_target(&rule).and_then(|()| self.check_count(&rule));
             checked.map_err(|refusal| self.about_rule(change, &refusal))?;
         }
         if !vas.is_empty() || !changes.overage.is_empty() {
@@ -108,8 +108,6 @@ impl Apply<'_> {
 
 /// Names the part of the file that was refused.
 fn about(part: &str, refusal: &Refusal) -> Refusal {
-    refuse(
-        refusal.reason,
-        format!("The file has {}. {}", inputs::cut(part, MAX_TEXT).replace(char::is_control, "?"), refusal.message),
-    )
+    let part = inputs::cut(part, MAX_TEXT).replace(char::is_control, "?");
+    Refusal { message: format!("The file has {part}. {}", refusal.message), ..*refusal }
 }

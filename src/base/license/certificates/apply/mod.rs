@@ -121,7 +121,10 @@ impl Apply<'_> {
     }
 
     pub fn expiry_in_words(&self, due: Millis) -> String {
-        if self.state.data_version() >= 7 { warning::in_words(due, self.now) } else { "expires soon".to_owned() }
+        if !self.state.has_pool_grace() {
+            return "expires soon".to_owned();
+        }
+        warning::in_words(due, self.now)
     }
 
     fn alert_server(&mut self, kind: AlertKind, due: Option<Millis>, message: String, action: &str) {

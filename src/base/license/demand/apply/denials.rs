@@ -1,10 +1,9 @@
 //! Writes the records of denials and waits (see `../denials.rs`).
 
-use super::printable;
 use crate::allocation::{RuleTarget, SeatRule, differences};
 use crate::basics::{DENIAL_MEMORY, LicenseId, MAX_COUNT, Millis, Reason, RefusedLicense, TokenId, VirtualAccountId};
 use crate::demand::denial_records::Sequel;
-use crate::demand::denials::Predecessor;
+use crate::demand::denials::{Predecessor, printable};
 use crate::demand::limits::MAX_DENIALS;
 use crate::demand::{DemandKind, DenialOutcome, DenialReason, DenialRecord, MAX_DENIALS_PER_POOL, Requester};
 use crate::history::Topic;
@@ -27,11 +26,8 @@ impl Apply<'_> {
         self.source.as_deref().unwrap_or_default()
     }
 
-    /// Records a denial, or the start of a wait. `None` before data version 8.
+    /// Records a denial, or the start of a wait.
     pub fn record_attempt(&mut self, instance: &Instance, denied: &RefusedLicense) -> Option<Attempt> {
-        if !self.state.has_denial_records() {
-            return None;
-        }
         let mut record = self.new_record(instance, denied)?;
         let mut is_logged = false;
         if let Some(Predecessor { record: earlier, is_retried }) = self.predecessor(instance, &record.tag) {

@@ -1,7 +1,7 @@
 //! Writes the demand log, from which `../workload.rs` replays the requests of a pool.
 
 use crate::allocation::differences;
-use crate::basics::{Denial, LicenseId, PoolKey};
+use crate::basics::{LicenseId, PoolKey};
 use crate::demand::limits::{DEMAND_BLOCK, MAX_DEMAND_BLOCKS, MAX_DEMAND_BLOCKS_PER_POOL};
 use crate::demand::{DemandBlock, DemandEntry, DemandKind};
 use crate::products::Instance;
@@ -38,15 +38,10 @@ impl Apply<'_> {
         &mut self,
         instance: &Instance,
         license: LicenseId,
-        reason: Denial,
+        kind: DemandKind,
         count: u64,
         series: Option<u64>,
     ) {
-        let kind = match reason {
-            Denial::UserCapped { .. } if self.state.has_denial_records() => DemandKind::Capped,
-            _ if reason.is_shortage() => DemandKind::Denied,
-            _ => return,
-        };
         let entry = self.state.demand_entry(instance, license, kind, series, self.address());
         self.log_demand((instance.va, license), DemandEntry { count, ..entry });
     }

@@ -3,6 +3,7 @@
 mod denials;
 mod log;
 
+use super::denials::printable;
 use super::limits::{LONGEST_START, MAX_UNMET_DEMANDS};
 use super::{DemandKey, DemandKind, DemandTotals, SentAdvice, UnmetDemand, VendorAdvice};
 use crate::allocation::SeatRule;
@@ -10,15 +11,12 @@ use crate::basics::{
     AccountId, DENIAL_MEMORY, Denial, LOCKOUT_MEMORY, LicenseId, MAX_COUNT, MAX_MESSAGE, Millis, PoolKey,
     RefusedLicense, VirtualAccountId, inputs,
 };
+use crate::frozen::version_7;
 use crate::products::Instance;
 use crate::state::{Apply, Done, Outcome};
 use crate::terms::License;
+use denials::Attempt;
 use std::sync::Arc;
-
-/// An unknown tag can be any text.
-pub(crate) fn printable(tag: &str) -> String {
-    tag.replace(char::is_control, "?")
-}
 
 impl Apply<'_> {
     /// Updates the unmet demand of an instance after a request that names all that it wants. It had `before`.
@@ -83,15 +81,36 @@ impl Apply<'_> {
 
     /// Records a denial. The demand log already has one that ends a wait.
     fn note_denial(&mut self, instance: &Instance, denied: &RefusedLicense, has_waited: bool) {
-        let attempt = self.record_attempt(instance, denied);
-        let Some((license, missing)) = self.missing(instance, denied) else { return };
+        if !self.state.has_denial_records() {
+            return version_7::note_denial(self, instance, denied, has_waited);
+        }
+        let Some(Attempt { record, is_logged }) = self.record_attempt(instance, denied) else { return };
+        // A lockout is remembered for days, in which each new series would add to it.
+        let is_series = instance.ephemeral && !denied.reason.is_lockout();
+        let key = if is_series { record.demand_key() } else { instance.demand_key(&denied.tag) };
+        let Some((license, missing)) = self.store_demand(instance, denied, key) else { return };
+        if record.denials == 1 {
+            self.totals((instance.va, license)).denials += 1;
+        }
+        let kind = match denied.reason {
+            _ if has_waited || is_logged => return,
+            Denial::UserCapped { .. } => DemandKind::Capped,
+            reason if reason.is_shortage() => DemandKind::Denied,
+            _ => return,
+        };
+        self.log_denial(instance, license, kind, missing, Some(record.series));
+    }
+
+    /// Stores a denial as unmet demand, if it is one. Returns its license and how many are missing, if that is known.
+    pub fn store_demand(
+        &mut self,
+        instance: &Instance,
+        denied: &RefusedLicense,
+        key: DemandKey,
+    ) -> Option<(LicenseId, u64)> {
+        let (license, missing) = self.missing(instance, denied)?;
         let lease = license.map_or(0, |license| license.policy.lease_seconds * 1_000);
         let license = license.map(|license| license.id);
-        let key = match &attempt {
-            // A lockout is remembered for days, in which each new series would add to it.
-            Some(attempt) if instance.ephemeral && !denied.reason.is_lockout() => attempt.record.demand_key(),
-            _ => (instance.va, (instance.requester(), printable(&denied.tag))),
-        };
         let earlier = self.state.unmet_demands.get(&key);
         let since = earlier.map(|earlier| earlier.since);
         let is_retry = |earlier: &&Arc<UnmetDemand>| {
@@ -99,7 +118,7 @@ impl Apply<'_> {
         };
         let attempted = earlier.filter(is_retry).map_or(self.now, |earlier| earlier.attempted);
         if since.is_none() && !self.make_room_for_demand() {
-            return;
+            return None;
         }
         let memory = if instance.ephemeral { self.denial_memory(denied.reason) } else { DENIAL_MEMORY };
         self.put_demand(UnmetDemand {
@@ -119,14 +138,7 @@ impl Apply<'_> {
             expires: (instance.ephemeral || lease > 0).then(|| self.now.plus(memory.max(2 * lease))),
             attempted: if self.state.has_pool_grace() { attempted } else { Millis(0) },
         });
-        let Some(license) = license else { return };
-        if attempt.as_ref().map_or(since.is_none(), |attempt| attempt.record.denials == 1) {
-            self.totals((instance.va, license)).denials += 1;
-        }
-        let is_logged = attempt.as_ref().map_or(since.is_some(), |attempt| attempt.is_logged);
-        if !has_waited && !is_logged {
-            self.log_denial(instance, license, denied.reason, missing, attempt.map(|attempt| attempt.record.series));
-        }
+        Some((license?, missing))
     }
 
     fn make_room_for_demand(&mut self) -> bool {

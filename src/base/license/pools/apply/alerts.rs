@@ -21,8 +21,8 @@ impl Apply<'_> {
         self.alert_pool(AlertKind::InsufficientLicenses, pool, about);
     }
 
-    /// Raises, updates or clears the alerts about terms.
-    pub fn alert_terms(&mut self, pool: &Pool) {
+    /// Raises, updates or clears the alerts about terms. `announced` is [`Self::announced_stop`] before the change.
+    pub fn alert_terms(&mut self, pool: &Pool, announced: Option<Millis>) {
         let expiring = self.state.expiring_term(pool).map(|(end, fewer)| {
             let words = move |va: &str, license: &str| {
                 format!("Virtual account \"{va}\" will have {fewer} fewer of \"{license}\": their term ends.")
@@ -30,24 +30,25 @@ impl Apply<'_> {
             (Severity::Minor, end, words, "Renew them with the vendor, then synchronize the account.")
         });
         self.alert_pool(AlertKind::LicensesExpiring, pool, expiring);
-        self.alert_ended_term(pool);
+        self.alert_ended_term(pool, announced);
     }
 
     /// An administrator may have acknowledged the alert months ago, so it is repeated before products stop.
-    fn alert_ended_term(&mut self, pool: &Pool) {
+    fn alert_ended_term(&mut self, pool: &Pool, announced: Option<Millis>) {
         let ended = self.state.ended_term(pool);
-        let grace = if self.state.has_pool_grace() { self.state.grace_of(pool) } else { 0 };
-        let stop = ended.filter(|_| grace > 0).map(|(end, _)| end.plus(grace));
-        let is_last_week = stop.is_some_and(|stop| pool.evaluated < stop && stop <= pool.evaluated.plus(NOTICE));
+        let stop = ended.and_then(|(end, _)| self.state.grace_stop(end, self.state.grace_of(pool)));
+        let imminent = stop.filter(|stop| is_imminent(pool, *stop));
         let about_grace = match stop.map(|stop| (stop <= pool.evaluated, stop.last_day())) {
             None => String::new(),
             Some((true, day)) => format!(" The grace period ended on {day}."),
-            Some((false, day)) if is_last_week => format!(" The grace period is almost over: its last day is {day}."),
+            Some((false, day)) if imminent.is_some() => {
+                format!(" The grace period is almost over: its last day is {day}.")
+            }
             Some((false, day)) => format!(" The last day of the grace period is {day}."),
         };
         let key = self.state.pool_alert_key(AlertKind::LicensesExpired, pool);
-        let open = key.as_ref().and_then(|key| self.state.alert(key));
-        let must_repeat = is_last_week && open.is_some_and(|open| !open.message.ends_with(&about_grace));
+        let is_open = key.as_ref().is_some_and(|key| self.state.alert(key).is_some());
+        let is_news = imminent.is_some() && imminent.map(Millis::last_day) != announced.map(Millis::last_day);
         let about = ended.map(|(end, fewer)| {
             let words = move |va: &str, license: &str| {
                 format!(
@@ -57,9 +58,20 @@ impl Apply<'_> {
             (Severity::Major, end, words, "Renew them with the vendor, then synchronize the account.")
         });
         self.alert_pool(AlertKind::LicensesExpired, pool, about);
-        if let Some(key) = key.filter(|_| must_repeat) {
+        if is_open
+            && is_news
+            && let Some(key) = key
+        {
             self.repeat_alert(&key);
         }
+    }
+
+    /// The end of the grace period, if the open alert of a pool has announced it as imminent.
+    pub fn announced_stop(&self, pool: &Pool) -> Option<Millis> {
+        let end = self.state.alert(&self.state.pool_alert_key(AlertKind::LicensesExpired, pool)?)?.due?;
+        let former = self.former_graces.iter().find(|(license, _)| *license == pool.license);
+        let grace = former.map_or_else(|| self.state.grace_of(pool), |(_, grace)| *grace);
+        self.state.grace_stop(end, grace).filter(|stop| is_imminent(pool, *stop))
     }
 
     /// Raises or updates an alert with the names of the virtual account and the license. Without `about`, clears it.
@@ -84,4 +96,8 @@ impl Apply<'_> {
             acknowledged: None,
         });
     }
+}
+
+fn is_imminent(pool: &Pool, stop: Millis) -> bool {
+    pool.evaluated < stop && stop <= pool.evaluated.plus(NOTICE)
 }

@@ -5,6 +5,7 @@ mod alerts;
 use super::{BOUNDARIES_PER_APPLY, Pool, SHORTAGE_GROWTH, UsageDay, UsageHistory, net_loans};
 use crate::alerts::AlertKind;
 use crate::basics::{LicenseId, Millis, Reason, VirtualAccountId, refuse};
+use crate::frozen::version_8;
 use crate::history::Subject;
 use crate::state::{Apply, Done, Outcome, State};
 use crate::terms::{Term, normal};
@@ -24,6 +25,7 @@ impl Apply<'_> {
         }
         let boundary = |state: &State| state.pool(va, license).and_then(|pool| state.next_boundary(pool));
         let old = boundary(self.state);
+        let announced = self.state.pool(va, license).and_then(|pool| self.announced_stop(pool));
         let now = self.state.meta.expiry;
         if self.state.has_orders()
             && let Some(old) = self.state.pool(va, license)
@@ -37,7 +39,7 @@ impl Apply<'_> {
         let new = boundary(self.state);
         self.state.index.move_boundary(va, license, old, new);
         if let Some(pool) = self.state.pool(va, license).cloned() {
-            self.alert_terms(&pool);
+            self.alert_terms(&pool, announced);
         }
     }
 
@@ -47,8 +49,9 @@ impl Apply<'_> {
         self.state.index.boundaries = self.state.pools.values().filter_map(|pool| boundaries(pool)).collect();
         let dated = |pool: &&Arc<Pool>| pool.ends().next().is_some();
         for pool in self.state.pools.values().filter(dated).cloned().collect::<Vec<_>>() {
-            self.alert_terms(&pool);
+            self.alert_terms(&pool, self.announced_stop(&pool));
         }
+        self.former_graces.clear();
         self.cross_term_boundaries();
     }
 
@@ -124,10 +127,13 @@ impl Apply<'_> {
 
     /// The date of a shortage that the unsettled changes have caused.
     fn shortage_began(&self, va: VirtualAccountId, license: LicenseId) -> Millis {
+        if !self.state.has_exact_grace() {
+            return version_8::shortage_began(self, va, license);
+        }
         let is_related = |own: VirtualAccountId, id: LicenseId| own == va && self.state.group(&license).contains(&id);
         let ends = || self.ended.iter().filter(|(own, id, _)| is_related(*own, *id)).map(|(.., end)| *end);
         let last = ends().max();
-        if !self.state.has_exact_grace() || self.state.pool(va, license).is_none_or(|pool| pool.shortage() == 0) {
+        if self.state.pool(va, license).is_none_or(|pool| pool.shortage() == 0) {
             return last.unwrap_or(self.now);
         }
         // Of several ends, a later one may only have added to the shortage.

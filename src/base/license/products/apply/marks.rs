@@ -8,7 +8,7 @@ use crate::products::{CONTACT_GRACE, ID_CERTIFICATE_EXPIRING, Instance, RENEW_IN
 use crate::server::Marks;
 use crate::state::Apply;
 use imbl::OrdSet;
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 type Mark = (u64, InstanceId);
 
@@ -27,12 +27,12 @@ impl Apply<'_> {
         let (certificates, more) = advance(&index.certificate_ends, marks.certificates, certificates);
         found.extend(more);
         self.state.meta.marks = Marks { silent, lapsed, certificates };
-        let mut vas = BTreeSet::new();
+        let mut before = BTreeMap::new();
         for instance in found.iter().filter_map(|id| self.state.instances.get(id)) {
+            before.entry(instance.va).or_insert_with(|| self.state.failure_counts(instance.va));
             self.state.index.note_faults(instance, self.state.meta.marks.faults(instance));
-            vas.insert(instance.va);
         }
-        vas.into_iter().for_each(|va| self.alert_instances(va));
+        before.into_iter().for_each(|(va, counts)| self.alert_instances(va, counts));
     }
 
     /// Updates the marks after an instance has changed. `None`: it did not exist before, or was removed.
@@ -43,21 +43,22 @@ impl Apply<'_> {
         if old.is_none() && new.is_none() {
             return;
         }
+        let vas = old.into_iter().chain(new).map(|instance| instance.va);
+        let before: BTreeMap<_, _> = vas.map(|va| (va, self.state.failure_counts(va))).collect();
         old.inspect(|old| self.state.index.forget_faults(old));
         new.inspect(|new| self.state.index.note_faults(new, marks.faults(new)));
-        let vas: BTreeSet<_> = old.into_iter().chain(new).map(|instance| instance.va).collect();
-        vas.into_iter().for_each(|va| self.alert_instances(va));
+        before.into_iter().for_each(|(va, counts)| self.alert_instances(va, counts));
     }
 
-    /// Raises, updates or clears the alerts about instances of a virtual account.
-    pub fn alert_instances(&mut self, va: VirtualAccountId) {
-        for kind in [AlertKind::FailedToConnect, AlertKind::FailedToRenew] {
+    /// Raises, updates or clears the alerts about instances of a virtual account, which had these
+    /// [`State::failure_counts`](crate::State::failure_counts) before.
+    pub fn alert_instances(&mut self, va: VirtualAccountId, before: [(AlertKind, usize); 2]) {
+        for ((kind, before), (_, count)) in before.into_iter().zip(self.state.failure_counts(va)) {
             let Some(key) = self.state.instances_alert_key(kind, va) else { continue };
             match self.failed_instances(kind, va) {
                 Some(alert) => {
-                    // The message begins with the count. It is news at 10, 100, and so on.
-                    let digits = |alert: &Alert| alert.message.find(' ');
-                    let grown = self.state.alert(&key).is_some_and(|open| digits(open) < digits(&alert));
+                    // The count is news at 10, 100, and so on.
+                    let grown = before > 0 && before.checked_ilog10() < count.checked_ilog10();
                     self.put_alert(Alert { key: key.clone(), ..alert });
                     if grown && self.state.has_orders() {
                         self.repeat_alert(&key);

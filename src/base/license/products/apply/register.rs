@@ -5,6 +5,7 @@ use crate::basics::{
     AccountId, Digest32, InstanceId, MAX_NAME, MAX_TEXT, Reason, Refusal, TokenId, VirtualAccountId, inputs, refuse,
 };
 use crate::command::Command;
+use crate::frozen::version_1;
 use crate::history::{Severity, Subject, Subjects};
 use crate::metering::Reporter;
 use crate::products::checks::check_devices;
@@ -88,8 +89,7 @@ impl Apply<'_> {
         let registered = self.admit(va, account, token_id, export_controlled, &newcomer, location);
         self.set_job_host(registered.instance, job_host);
         let message = format!("{} was registered as instance {}.", newcomer.name(), registered.instance);
-        let spends_use = token.ephemeral || !(used_up || comes_back && self.state.has_policies());
-        self.use_token(token_id, spends_use);
+        self.use_token(token_id, self.spends_use(&token, comes_back));
         self.inform_unless_job(token.ephemeral, account, "instance-registered", message, registered.subjects());
         Ok(Outcome::Registered(registered))
     }
@@ -159,8 +159,7 @@ impl Apply<'_> {
         let gives_way = |holder: &Instance| {
             let came_with = holder.token == token.id;
             let proven = newcomer.has_key_of(holder) || (came_with && token.max_uses == 1);
-            let is_padded = |sn: &str| self.state.has_allocation() && sn.trim() == holder.udi.sn.trim();
-            let made_for = token.replaces.as_ref().is_some_and(|sn| *sn == holder.udi.sn || is_padded(sn));
+            let made_for = token.replaces.as_ref().is_some_and(|sn| self.is_same_serial(sn, &holder.udi.sn));
             (came_with || !used_up) && (proven || made_for || self.state.meta.marks.faults(holder).connect)
         };
         let devices = std::iter::once(newcomer.udi).chain(newcomer.devices.iter().map(|d| &*d.udi));
@@ -171,11 +170,10 @@ impl Apply<'_> {
         let (id, name) = (*id, instance_name(None, udi));
         let message = format!("{name} is registered as instance {id}, with another key.");
         self.alert_claim(account, &name, id, token.id);
-        let sn = &newcomer.udi.sn;
         let way = format!(
             "Use that key, or register with a token for this device (`licraft token create --replace {}`), or ask an \
              administrator to remove instance {id}.",
-            if self.state.data_version() < 4 { sn.to_string() } else { input::shell::word(sn) }
+            self.shell_word(&newcomer.udi.sn)
         );
         Err(refuse(Reason::DeviceRegistered, format!("{message} {way}")))
     }
@@ -188,9 +186,12 @@ impl Apply<'_> {
         newcomer: &Newcomer<'_>,
         token: &Token,
     ) -> Result<(), Refusal> {
+        if !self.state.has_orders() {
+            return Ok(());
+        }
         let foreign = |known: &Reporter| known.va != token.va && !newcomer.has_key(&known.key_hash);
         let registered = || self.state.instance_by_udi(account, udi).is_some_and(|known| newcomer.has_key_of(known));
-        if !self.state.has_orders() || !self.state.reporter(account, udi).is_some_and(foreign) || registered() {
+        if !self.state.reporter(account, udi).is_some_and(foreign) || registered() {
             return Ok(());
         }
         let message = format!(
@@ -311,6 +312,28 @@ impl Apply<'_> {
         self.change_account(account, |a| a.instances += 1);
         let certificate = newcomer.certificate.clone();
         Registered { instance: id, va, repeated: false, export_controlled, certificate }
+    }
+
+    fn spends_use(&self, token: &Token, comes_back: bool) -> bool {
+        if !self.state.has_policies() {
+            return version_1::spends_use(token, self.now);
+        }
+        token.ephemeral || !comes_back
+    }
+
+    /// Some devices pad their serial number with spaces.
+    fn is_same_serial(&self, typed: &str, serial: &str) -> bool {
+        if !self.state.has_allocation() {
+            return typed == serial;
+        }
+        typed.trim() == serial.trim()
+    }
+
+    fn shell_word(&self, text: &str) -> String {
+        if !self.state.has_orders() {
+            return text.to_owned();
+        }
+        input::shell::word(text)
     }
 }
 

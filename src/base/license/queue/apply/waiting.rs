@@ -1,6 +1,7 @@
 //! A request meets the queue: it is served, waits, or is denied because waiting cannot help.
 
 use crate::basics::{AccountId, Cause, Denial, LicenseId, RefusedLicense};
+use crate::frozen::version_4;
 use crate::products::{Counts, Instance, Sender};
 use crate::queue::limits::MAX_WAIT_STEPS;
 use crate::queue::{Admission, Turn, WaitPart};
@@ -168,7 +169,7 @@ impl Apply<'_> {
     }
 
     /// Changes the usage of an instance as far as the queue and its earlier waits allow.
-    pub fn use_with_backfill(
+    pub fn use_with_queue(
         &mut self,
         instance: &mut Instance,
         account: AccountId,
@@ -177,6 +178,9 @@ impl Apply<'_> {
         sender: &Sender,
         separately: bool,
     ) {
+        if !self.state.has_backfill() {
+            return version_4::use_licenses(self, instance, account, wanted, refused, sender);
+        }
         let awaited = self.recall_waits(instance, account, &mut wanted, refused, sender);
         let mut admission = Admission { awaited, kept: Vec::new() };
         let before = self.state.wait_parts(instance.id);

@@ -5,6 +5,7 @@ use crate::basics::{
     AccountId, Cause, Denial, FEW, LicenseId, MAX_COUNT, MAX_LICENSES_PER_INSTANCE, MAX_NAME, MAX_TAG, Reason, Refusal,
     RefusedLicense, inputs, refuse,
 };
+use crate::frozen::{version_1, version_5};
 use crate::history::{Severity, Subject};
 use crate::products::{Counts, Instance, LastAnswer, LastRequest, Sender};
 use crate::queue::Admission;
@@ -34,22 +35,14 @@ impl Apply<'_> {
         sender: &Sender,
         separately: bool,
     ) -> Result<Vec<RefusedLicense>, Refusal> {
-        let (mut wanted, mut refused) = self.wanted_usage(instance, account, asked)?;
+        let (wanted, mut refused) = self.wanted_usage(instance, account, asked)?;
         inputs::text("user", &sender.user, MAX_NAME)?;
         inputs::text("label", &sender.label, MAX_NAME)?;
         if self.state.has_policies() {
             self.set_holder(instance, (&sender.user, &sender.label), &wanted);
         }
         let bypasses = self.note_matches(instance, &wanted, sender);
-        if self.state.has_backfill() {
-            self.use_with_backfill(instance, account, wanted, &mut refused, sender, separately);
-        } else {
-            let waits = self.queue(instance, &mut wanted, &mut refused, sender);
-            self.set_usage(instance, account, wanted, &mut refused, sender, &Admission::default());
-            if !waits {
-                self.leave_queue(instance);
-            }
-        }
+        self.use_with_queue(instance, account, wanted, &mut refused, sender, separately);
         self.refuse_borrowing(instance, sender, &mut refused);
         self.note_bypasses(instance, bypasses, &refused);
         Ok(refused)
@@ -101,27 +94,26 @@ impl Apply<'_> {
             let message = format!("{} licenses; an instance uses at most {MAX_LICENSES_PER_INSTANCE}.", asked.len());
             return Err(refuse(Reason::Limit, message));
         }
+        if !self.state.has_policies() {
+            version_1::check_usage(self.state, instance, account, asked)?;
+        }
         let (mut wanted, mut refused) = (Counts::new(), Vec::new());
         for (tag, count) in asked {
-            let (reason, for_all) = match self.state.license_by_tag(account, tag) {
-                None => (Denial::Unknown, Reason::LicenseUnknown),
+            let reason = match self.state.license_by_tag(account, tag) {
+                None => Denial::Unknown,
                 Some(_) if *count > MAX_COUNT => {
                     return Err(refuse(Reason::Invalid, format!("\"{tag}\": {count} is more than {MAX_COUNT}.")));
                 }
                 Some(license) if license.export_controlled && *count > 0 && !instance.export_controlled => {
                     wanted.push((license.id, instance.count(license.id).min(*count)));
-                    (Denial::ExportControlled, Reason::ExportControlled)
+                    Denial::ExportControlled
                 }
                 Some(license) => {
                     wanted.push((license.id, *count));
                     continue;
                 }
             };
-            let one = RefusedLicense { tag: inputs::cut(tag, MAX_TAG).to_owned(), count: *count, reason };
-            if !self.state.has_policies() {
-                return Err(refuse(for_all, one.to_string()));
-            }
-            refused.push(one);
+            refused.push(RefusedLicense { tag: inputs::cut(tag, MAX_TAG).to_owned(), count: *count, reason });
         }
         wanted.sort_unstable();
         if wanted.windows(2).any(|w| w[0].0 == w[1].0) {
@@ -164,7 +156,7 @@ impl Apply<'_> {
             // Each start begins a new shortage, which must not begin a new grace period.
             if let Some(license) = self.state.license(id).filter(|_| after > before) {
                 self.ended.extend(self.state.grace_began(instance.va, license).map(|at| (instance.va, id, at)));
-                if self.state.has_exact_grace() && !self.state.connected(id).is_empty() {
+                if !self.state.connected(id).is_empty() {
                     self.taken.push((instance.va, id));
                 }
             }
@@ -212,27 +204,14 @@ impl Apply<'_> {
         let ended = lasts.is_some_and(|end| end <= self.state.meta.expiry)
             && self.state.in_grace_period(instance.va, license) == 0;
         let free = self.state.free(instance.va, id).or(ended.then_some(0));
-        let is_ample = |free| {
-            self.state.has_allocation()
-                && admission.kept.is_empty()
-                && needed + self.state.most_reserved(instance, id) <= free
-        };
-        let allowed =
-            free.map(|free| if is_ample(free) { free } else { self.state.unreserved(instance, license, free) });
+        let allowed = free.map(|free| self.allowed(instance, license, free, needed, admission));
         // After a loss of data, those who still hold a seat come before the queue.
         let reclaims = self.state.has_unknown_holders(license, self.now) && asked <= still_held(license, sender);
         let returns = license.policy.lease_seconds > 0 && self.state.recovers(license, self.now);
         let purchased = (admission.awaited.contains(&id) && !reclaims).then(|| self.state.purchased_room(instance, id));
         let Some(unreserved) = allowed.into_iter().chain(purchased).min() else { return seats };
         let shared = self.state.shared_with(instance, id).saturating_sub(before * instance.copies(id));
-        let left = if returns {
-            unreserved
-        } else if self.state.has_backfill() {
-            let kept = admission.kept.iter().find(|(license, _)| *license == id);
-            kept.map_or(unreserved, |(_, kept)| kept.leaves(unreserved))
-        } else {
-            self.state.after_queue(instance, id, unreserved)
-        };
+        let left = if returns { unreserved } else { self.state.left_by_queue(instance, id, unreserved, admission) };
         let free = (left + shared) / instance.copies(id);
         if before + free < seats.map_or(asked, |(limit, _)| limit) {
             let awaited = (left < needed && needed <= unreserved).then_some(Cause::Queue);
@@ -271,12 +250,7 @@ impl Apply<'_> {
             return;
         }
         let others = if refused.len() > 1 { " Other licenses were refused, too." } else { "" };
-        let rule = self.state.deciding_rule(instance, first).filter(|_| self.state.has_allocation());
-        let first = first.with_rule(rule.as_deref());
-        let user =
-            Some(instance.name_for(SeatRule::Cap)).filter(|user| !user.is_empty() && self.state.has_allocation());
-        let user = user.map(|user| format!(" (user {user})")).unwrap_or_default();
-        let message = format!("{}{user} did not receive a license. {first}{others}", instance.name());
+        let message = self.denial_message(instance, first) + others;
         // An unknown tag can be any text.
         let message = message.replace(char::is_control, "?");
         let mut concerns = instance.subjects();
@@ -303,6 +277,27 @@ impl Apply<'_> {
         }
         message.push('.');
         message
+    }
+
+    /// What the reservations leave of `free`. If there is plenty, their matching is skipped.
+    fn allowed(&self, instance: &Instance, license: &License, free: u64, needed: u64, admission: &Admission) -> u64 {
+        let is_ample = || admission.kept.is_empty() && needed + self.state.most_reserved(instance, license.id) <= free;
+        if !self.state.has_allocation() || !is_ample() {
+            return self.state.unreserved(instance, license, free);
+        }
+        free
+    }
+
+    fn denial_message(&self, instance: &Instance, denied: &RefusedLicense) -> String {
+        if !self.state.has_allocation() {
+            return version_5::denial_message(instance, denied);
+        }
+        let user = match instance.name_for(SeatRule::Cap) {
+            "" => String::new(),
+            user => format!(" (user {user})"),
+        };
+        let reason = denied.with_rule(self.state.deciding_rule(instance, denied).as_deref());
+        format!("{}{user} did not receive a license. {reason}", instance.name())
     }
 }
 

@@ -120,7 +120,9 @@ impl Apply<'_> {
 
     /// A license with a limit, until the last answer of the product ends.
     fn hold(&self, removed: &Instance, license: LicenseId) -> Option<Seat> {
-        self.state.license(license).filter(|l| self.state.has_orders() && l.policy.over_use != OverUse::Allow)?;
+        if !self.state.has_orders() || self.state.license(license)?.policy.over_use == OverUse::Allow {
+            return None;
+        }
         let lease = removed.seat(license).map(|seat| self.now.plus(Seat::patience(seat.believed())));
         let claimed = removed.claim(license).and_then(|claim| claim.until);
         let told = claimed.into_iter().chain(removed.authorized_until).min();

@@ -83,39 +83,6 @@ impl Apply<'_> {
         Ok(Outcome::Done)
     }
 
-    pub fn use_data_version(&mut self, version: u64) -> Done {
-        if version > self.state.data_version() {
-            let had_orders = self.state.has_orders();
-            let had_allocation = self.state.has_allocation();
-            let had_pool_grace = self.state.has_pool_grace();
-            let had_rule_files = self.state.has_rule_files();
-            self.state.meta.data_version = version;
-            if self.state.has_orders() && !had_orders {
-                self.state.meta.orders_since = self.now;
-                self.begin_orders();
-            }
-            if self.state.has_allocation() && !had_allocation {
-                self.begin_allocation();
-            }
-            if self.state.has_pool_grace() && !had_pool_grace {
-                self.watch_terms_anew();
-            }
-            if self.state.has_rule_files() && !had_rule_files {
-                // Hosts now match more members.
-                for va in Vec::from_iter(self.state.index.memberships.keys().copied()) {
-                    self.begin_regrouping(va);
-                }
-            }
-            let message =
-                format!("All nodes know version {version} of the data. An older licraft can no longer read it.");
-            // A new server starts with the newest version.
-            if !self.state.members.is_empty() {
-                self.event(Severity::Informational, None, "data-version", message);
-            }
-        }
-        Ok(Outcome::Done)
-    }
-
     pub fn raise_incarnation(&mut self) -> Done {
         self.begin_life();
         Ok(Outcome::Done)

@@ -5,11 +5,11 @@ use crate::alerts::AlertKind;
 use crate::basics::{AccountId, LicenseId, Millis, Reason, Refusal, VirtualAccountId, inputs, refuse};
 use crate::command::Command;
 use crate::pools::substitution_groups;
-use crate::state::{Apply, Done, Outcome};
+use crate::state::{Apply, Done, Outcome, State};
 use crate::synchronization::SYNC_DUE;
 use crate::terms::{
     Entitlement, License, MAX_LICENSES_PER_ACCOUNT, MAX_OPEN_TERMS, MAX_TERMS, Proofs, Term, check_entitlements,
-    check_proofs, normal, place_renewals, share, share_by_dates,
+    check_proofs, normal, share_terms,
 };
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -39,12 +39,10 @@ impl Apply<'_> {
         let shares: Vec<(LicenseId, Vec<Term>)> = licenses
             .map(|l| (l.id, terms.get(l.tag.as_str()).map(|t| normal(t.to_vec())).unwrap_or_default()))
             .collect();
-        let has_orders = self.state.has_orders();
-        let replays_at = (self.state.data_version() >= 6).then_some(self.now);
-        let share = |held, terms| if has_orders { share(held, terms, replays_at) } else { share_by_dates(held, terms) };
         for (license, terms) in shares {
-            self.share_terms(id, license, last_sync, |held| share(held, terms));
+            self.replace_terms(id, license, last_sync, |state, held| share_terms(state, held, terms));
         }
+        self.former_graces.clear();
         self.substitute_anew(id, &released);
         if self.state.has_pool_grace() {
             let changed =
@@ -68,7 +66,7 @@ impl Apply<'_> {
     }
 
     /// Calculates loans by the current rules. Licenses in `released` may have no rule any more.
-    fn substitute_anew(&mut self, id: AccountId, released: &[LicenseId]) {
+    pub fn substitute_anew(&mut self, id: AccountId, released: &[LicenseId]) {
         let groups = &self.state.index.groups;
         let mut sets: Vec<Arc<[LicenseId]>> =
             self.state.licenses(id).filter_map(|l| groups.get(&l.id).cloned()).collect();
@@ -91,6 +89,7 @@ impl Apply<'_> {
             known.clone().unwrap_or_else(|| License { id: LicenseId(self.next_id()), account, ..License::default() });
         let mut license = License { tag, name, export_controlled, covered_by, policy, ..old };
         if known.as_ref() != Some(&license) {
+            self.former_graces.extend(known.map(|known| (known.id, known.policy.grace())));
             license.revision += u64::from(self.state.has_orders());
             self.state.index.licenses.entry(account).or_default().insert(license.tag.clone(), license.id);
             self.state.licenses.put(license, self.changes);
@@ -117,12 +116,12 @@ impl Apply<'_> {
     }
 
     /// Replaces the terms of a license in the virtual accounts that have some, and last in the default one.
-    fn share_terms(
+    pub fn replace_terms(
         &mut self,
         account: AccountId,
         license: LicenseId,
         last_sync: Millis,
-        share: impl FnOnce(Vec<Vec<Term>>) -> Vec<Vec<Term>>,
+        share: impl FnOnce(&State, Vec<Vec<Term>>) -> Vec<Vec<Term>>,
     ) {
         let Some(default) = self.state.account(account).map(|a| a.default_va) else { return };
         let vas = self.state.virtual_accounts(account).map(|va| va.id);
@@ -130,7 +129,7 @@ impl Apply<'_> {
         vas.sort_by_key(|va| (*va == default, *va));
         let terms = |va: &VirtualAccountId| self.state.pool(*va, license).map(|pool| pool.terms.clone());
         let held: Vec<_> = vas.iter().map(|va| terms(va).unwrap_or_default()).collect();
-        let shared = share(held.clone());
+        let shared = share(self.state, held.clone());
         if shared != held && self.state.has_orders() {
             // A term that was cancelled before its start is simply missing, although it has started here.
             for (va, new) in vas.iter().zip(&shared) {
@@ -142,20 +141,6 @@ impl Apply<'_> {
             }
         }
         vas.into_iter().zip(shared).for_each(|(va, terms)| self.set_terms(va, license, terms));
-    }
-
-    /// Applies the rules of data version 4 to the renewals and loans that are already here.
-    pub fn begin_orders(&mut self) {
-        let now = self.state.meta.expiry;
-        for (account, license) in self.state.licenses.values().map(|l| (l.account, l.id)).collect::<Vec<_>>() {
-            self.share_terms(account, license, now, |mut held| {
-                let later = held.last_mut().map(|default| default.extract_if(.., |term| term.start > now).collect());
-                place_renewals(held, later.unwrap_or_default())
-            });
-        }
-        for account in self.state.accounts.keys().copied().collect::<Vec<_>>() {
-            self.substitute_anew(account, &[]);
-        }
     }
 
     pub fn activate_account(&mut self, command: &Command) -> Done {

@@ -1,0 +1,72 @@
+//! What the records of one data version need to be those of the next.
+
+use super::version_3;
+use crate::allocation::{AllocationRule, PoolRules};
+use crate::history::Severity;
+use crate::state::{Apply, Done, Outcome};
+use crate::terms::place_renewals;
+
+impl Apply<'_> {
+    pub fn use_data_version(&mut self, version: u64) -> Done {
+        let before = self.state.data_version();
+        let begins = |first: u64| before < first && first <= version;
+        if version <= before {
+            return Ok(Outcome::Done);
+        }
+        self.state.meta.data_version = version;
+        if begins(4) {
+            self.begin_orders();
+        }
+        if begins(6) {
+            self.begin_allocation();
+        }
+        if begins(7) {
+            // No alert has named a grace period yet.
+            self.former_graces = self.state.licenses.keys().map(|license| (*license, 0)).collect();
+            self.watch_terms_anew();
+        }
+        if begins(8) {
+            // Hosts now match more members.
+            for va in Vec::from_iter(self.state.index.memberships.keys().copied()) {
+                self.begin_regrouping(va);
+            }
+        }
+        // A new server starts with the newest version.
+        if !self.state.members.is_empty() {
+            let message =
+                format!("All nodes know version {version} of the data. An older licraft can no longer read it.");
+            self.event(Severity::Informational, None, "data-version", message);
+        }
+        Ok(Outcome::Done)
+    }
+
+    /// Applies the rules of data version 4 to the renewals and loans that are already here.
+    fn begin_orders(&mut self) {
+        self.state.meta.events_lost = version_3::events_lost(self.state);
+        self.state.meta.orders_since = self.now;
+        let now = self.state.meta.expiry;
+        for (account, license) in self.state.licenses.values().map(|l| (l.account, l.id)).collect::<Vec<_>>() {
+            self.replace_terms(account, license, now, |_, mut held| {
+                let later = held.last_mut().map(|default| default.extract_if(.., |term| term.start > now).collect());
+                place_renewals(held, later.unwrap_or_default())
+            });
+        }
+        for account in self.state.accounts.keys().copied().collect::<Vec<_>>() {
+            self.substitute_anew(account, &[]);
+        }
+    }
+
+    /// Converts the rules and users of data version 5.
+    fn begin_allocation(&mut self) {
+        while let Some(old) = self.state.seat_rules.remove_first(self.changes) {
+            let pool = (old.va, old.license);
+            let mut rules = Vec::from_iter(self.state.stored_rules(pool).into_iter().flat_map(PoolRules::all).cloned());
+            rules.sort_by_key(|rule| rule.count);
+            for rule in rules {
+                self.merge_rule(AllocationRule { target: self.state.folded(&rule.target), ..rule }, "case");
+            }
+            self.index_rules(pool);
+        }
+        self.regroup_all();
+    }
+}
