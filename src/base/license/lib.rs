@@ -24,10 +24,11 @@ mod certificates;
 
 mod accounts;
 
-mod access;
 mod terms;
 
 mod pools;
+
+mod access;
 mod tokens;
 
 mod products;
@@ -47,13 +48,11 @@ mod synchronization;
 
 mod rotation;
 
-mod frozen;
-
 mod dispatch;
 
-mod previews;
-
 mod check;
+mod frozen;
+mod previews;
 
 pub use access::{
     ADMIN_IDENTITY_DAYS, Action, AdminIdentity, ApiClient, DEFAULT_LIST_ROWS, Directory, DirectoryEntry, LIST_ROWS,
@@ -88,8 +87,7 @@ pub use certificates::{
 pub use command::{Command, Request, RequestId, RequestRecord, Stamp};
 pub use demand::{
     DemandBlock, DemandEntry, DemandKind, DemandTotals, DenialOutcome, DenialReason, DenialRecord,
-    MAX_DENIALS_PER_POOL, PARALLEL_STARTS, Requester, Requirement, SentAdvice, Shortfall, UnmetDemand, VendorAdvice,
-    workload,
+    MAX_DENIALS_PER_POOL, PARALLEL_STARTS, Requester, Requirement, UnmetDemand, workload,
 };
 pub use dispatch::{MAX_REQUESTS, REQUEST_MEMORY};
 pub use history::{
@@ -130,7 +128,7 @@ pub use server::{
 pub use state::{Changes, Outcome, Record, RecordKey, State, UPKEEP};
 pub use synchronization::{
     CONVERSIONS_AT_ONCE, Conversion, ConversionStatus, MAX_CONVERSIONS, OVERDUE_PER_APPLY, Receipts, SYNC_DROPPED,
-    SYNC_DUE, Schedule, SyncOutstanding, SyncState, Verdict, short_name,
+    SYNC_DUE, Schedule, SentAdvice, Shortfall, SyncOutstanding, SyncState, VendorAdvice, Verdict, short_name,
 };
 pub use terms::{
     Billing, Copies, CountedBy, ENFORCE_AFTER, Entitlement, LEASE_SECONDS, License, MAX_ATTRIBUTE_BYTES,

@@ -3,7 +3,7 @@
 //! Each attempt of a job is a new instance, so only time can tell: a retry, or the next step of a script, starts after
 //! the denied job has ended. Jobs that overlap are parallel.
 
-use super::denial_records::Sequel;
+use super::records::Sequel;
 use super::{DemandEntry, DemandKey, DemandKind, DenialOutcome, DenialReason, DenialRecord};
 use crate::allocation::RuleTarget;
 use crate::basics::{DENIAL_MEMORY, Denial, InstanceId, LicenseId, Millis, Reason, RefusedLicense, VirtualAccountId};

@@ -2,7 +2,6 @@
 
 use crate::basics::Millis;
 use crate::queue::MAX_WAITERS;
-use crate::synchronization::SYNC_DUE;
 
 /// Records of unmet demand: about 100 MB. Those that expire first make room.
 pub(crate) const MAX_UNMET_DEMANDS: usize = 200_000;
@@ -19,5 +18,3 @@ pub(crate) const DEMAND_BLOCK: usize = 32;
 /// The blocks of one pool, for about 20,000 requests, and of all pools: about 55 MB. The oldest make room.
 pub(crate) const MAX_DEMAND_BLOCKS_PER_POOL: usize = 1_600;
 pub(crate) const MAX_DEMAND_BLOCKS: usize = 30_000;
-/// The period whose denials and waits the vendor learns: the time between two synchronizations.
-pub(crate) const SHORTFALL_PERIOD: u64 = SYNC_DUE;

@@ -1,18 +1,17 @@
 //! Unmet demand, the demand log, and the words of a denial.
 
 mod apply;
-mod denial_records;
 mod denials;
 mod limits;
 mod records;
 mod requirement;
 pub mod workload;
 
-pub use denial_records::{DenialOutcome, DenialReason, DenialRecord, Requester};
 pub(crate) use denials::Denials;
 pub use limits::{MAX_DENIALS_PER_POOL, PARALLEL_STARTS};
 pub use records::{
-    DemandBlock, DemandEntry, DemandKind, DemandTotals, SentAdvice, Shortfall, UnmetDemand, VendorAdvice,
+    DemandBlock, DemandEntry, DemandKind, DemandTotals, DenialOutcome, DenialReason, DenialRecord, Requester,
+    UnmetDemand,
 };
 pub use requirement::Requirement;
 
@@ -23,7 +22,6 @@ use crate::products::Instance;
 use crate::state::State;
 use crate::terms::License;
 use imbl::{OrdMap, OrdSet};
-use limits::SHORTFALL_PERIOD;
 use std::collections::BTreeSet;
 
 /// The key of an [`UnmetDemand`].
@@ -184,30 +182,6 @@ impl State {
     ) -> impl DoubleEndedIterator<Item = &DemandEntry> {
         let numbers = self.index.demands.blocks.get(&(va, license)).into_iter().flatten();
         numbers.filter_map(|number| self.demand_blocks.get(number)).flat_map(|block| &block.entries)
-    }
-
-    /// `None` if the account lacks nothing of this license.
-    #[must_use]
-    pub fn shortfall(&self, license: &License) -> Option<Shortfall> {
-        let mut shortfall = Shortfall::default();
-        for va in self.virtual_accounts(license.account) {
-            shortfall.unmet += self.pool(va.id, license.id).map_or(0, |pool| pool.unmet_by_shortage);
-            if self.has_denial_records() {
-                shortfall.waits += self.queue(va.id, license.id).count() as u64;
-            }
-            let log = self.demand_log(va.id, license.id).rev();
-            for entry in log.take_while(|entry| entry.at.plus(SHORTFALL_PERIOD) > self.now()) {
-                shortfall.denials += u64::from(entry.kind == DemandKind::Denied);
-                shortfall.waits += u64::from(matches!(entry.kind, DemandKind::Waited | DemandKind::GaveUp));
-            }
-        }
-        Some(shortfall).filter(|shortfall| *shortfall != Shortfall::default())
-    }
-
-    /// What a synchronization says with [`License::shortfall_sent`].
-    #[must_use]
-    pub fn sent_advice(&self, license: LicenseId) -> Option<&VendorAdvice> {
-        self.sent_advice.get(&license).map(|sent| &sent.advice)
     }
 
     /// Why an instance was denied a license: with the rule that has decided, or the tag that it may have meant.

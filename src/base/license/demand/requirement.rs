@@ -1,7 +1,7 @@
 //! How many licenses a pool needs. All purchase advice starts here; `docs/demand.md` has the method.
 
-use super::denial_records::Sequel;
 use super::limits::LONGEST_START;
+use super::records::Sequel;
 use super::workload::Workload;
 use crate::basics::{LicenseId, Millis, VirtualAccountId};
 use crate::pools::{Pool, UsageDay};

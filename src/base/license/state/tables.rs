@@ -18,7 +18,7 @@ use crate::basics::{
 };
 use crate::certificates::{BrowserCertificate, ServerCertificate};
 use crate::command::RequestRecord;
-use crate::demand::{DemandBlock, DemandTotals, DenialRecord, SentAdvice, UnmetDemand};
+use crate::demand::{DemandBlock, DemandTotals, DenialRecord, UnmetDemand};
 use crate::history::{AUDIT_BLOCK, AuditEntry, Deleted, EVENT_BLOCK, Event, HistoryGap, MAX_AUDIT, MAX_EVENTS, Topic};
 use crate::metering::Reporter;
 use crate::pools::{Pool, UsageHistory};
@@ -27,7 +27,7 @@ use crate::queue::{PastWait, SeparateWait, Waiter};
 use crate::seats::{SeatUse, Unreturned};
 use crate::secrets::Sealing;
 use crate::server::{Member, Meta, RoleChange, Settings};
-use crate::synchronization::Conversion;
+use crate::synchronization::{Conversion, SentAdvice};
 use crate::terms::License;
 use crate::tokens::Token;
 use imbl::OrdMap;

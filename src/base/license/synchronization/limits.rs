@@ -22,3 +22,5 @@ const _: () = assert!(
         + 33 * CONVERSIONS_AT_ONCE
         < 128 * 1024
 );
+/// The period whose denials and waits the vendor learns: the time between two synchronizations.
+pub(crate) const SHORTFALL_PERIOD: u64 = SYNC_DUE;

@@ -5,7 +5,7 @@ use crate::basics::{
     AccountId, LicenseId, MAX_CHAIN, MAX_COUNT, MAX_TAG, MAX_TEXT, Millis, Reason, Refusal, inputs, invalid, names,
     refuse,
 };
-use crate::demand::Shortfall;
+use crate::synchronization::Shortfall;
 use serde::{Deserialize, Serialize};
 
 /// How a quantity is paid.

@@ -2,9 +2,9 @@
 
 use crate::allocation::{RuleTarget, SeatRule, differences};
 use crate::basics::{DENIAL_MEMORY, LicenseId, MAX_COUNT, Millis, Reason, RefusedLicense, TokenId, VirtualAccountId};
-use crate::demand::denial_records::Sequel;
 use crate::demand::denials::{Predecessor, printable};
 use crate::demand::limits::MAX_DENIALS;
+use crate::demand::records::Sequel;
 use crate::demand::{DemandKind, DenialOutcome, DenialReason, DenialRecord, MAX_DENIALS_PER_POOL, Requester};
 use crate::history::Topic;
 use crate::products::Instance;

@@ -5,15 +5,15 @@ mod log;
 
 use super::denials::printable;
 use super::limits::{LONGEST_START, MAX_UNMET_DEMANDS};
-use super::{DemandKey, DemandKind, DemandTotals, SentAdvice, UnmetDemand, VendorAdvice};
+use super::{DemandKey, DemandKind, DemandTotals, UnmetDemand};
 use crate::allocation::SeatRule;
 use crate::basics::{
-    AccountId, DENIAL_MEMORY, Denial, LOCKOUT_MEMORY, LicenseId, MAX_COUNT, MAX_MESSAGE, Millis, PoolKey,
-    RefusedLicense, VirtualAccountId, inputs,
+    AccountId, DENIAL_MEMORY, Denial, LOCKOUT_MEMORY, LicenseId, MAX_COUNT, Millis, PoolKey, RefusedLicense,
+    VirtualAccountId,
 };
 use crate::frozen::version_7;
 use crate::products::Instance;
-use crate::state::{Apply, Done, Outcome};
+use crate::state::Apply;
 use crate::terms::License;
 use denials::Attempt;
 use std::sync::Arc;
@@ -245,27 +245,6 @@ impl Apply<'_> {
         let logs = self.state.index.demands.blocks.range((va, LicenseId(0))..=(va, LicenseId(u64::MAX)));
         for number in Vec::from_iter(logs.flat_map(|(_, numbers)| numbers).copied()) {
             self.remove_block(number);
-        }
-    }
-
-    /// An outstanding request must keep its bytes.
-    pub fn note_advice(&mut self, all: &[(LicenseId, VendorAdvice)]) -> Done {
-        all.iter().try_for_each(|(_, advice)| inputs::text("reason", &advice.reason, MAX_MESSAGE))?;
-        for (license, advice) in all.iter().cloned() {
-            let account = self.state.license(license).and_then(|license| self.state.account(license.account));
-            if account.is_some_and(|account| account.sync.outstanding.is_none()) {
-                self.state.sent_advice.put(SentAdvice { license, advice }, self.changes);
-            }
-        }
-        Ok(Outcome::Done)
-    }
-
-    /// Stores what the next synchronization tells the vendor, so that every leader sends the same bytes.
-    pub fn freeze_shortfalls(&mut self, account: AccountId) {
-        let all = self.state.licenses(account).map(|license| (license, self.state.shortfall(license)));
-        let changed = all.filter(|(license, shortfall)| license.shortfall_sent != *shortfall);
-        for (id, shortfall) in Vec::from_iter(changed.map(|(license, shortfall)| (license.id, shortfall))) {
-            self.change_license(id, |license| license.shortfall_sent = shortfall);
         }
     }
 }

@@ -3,10 +3,12 @@
 mod conversions;
 mod entitlements;
 
-use super::{CONVERSIONS_AT_ONCE, OVERDUE_PER_APPLY, SYNC_DROPPED, SYNC_DUE, Schedule, SyncOutstanding};
+use super::{
+    CONVERSIONS_AT_ONCE, OVERDUE_PER_APPLY, SYNC_DROPPED, SYNC_DUE, Schedule, SentAdvice, SyncOutstanding, VendorAdvice,
+};
 use crate::accounts::{AccountCertificates, AccountKeys, AccountStatus};
 use crate::alerts::AlertKind;
-use crate::basics::{AccountId, MAX_TEXT, Millis, Reason, Refusal, inputs, refuse};
+use crate::basics::{AccountId, LicenseId, MAX_MESSAGE, MAX_TEXT, Millis, Reason, Refusal, inputs, refuse};
 use crate::command::Command;
 use crate::history::Severity;
 use crate::server::Meta;
@@ -281,5 +283,26 @@ impl Apply<'_> {
             refuse(Reason::StaleRequest { current }, message)
         };
         sync.outstanding.as_ref().filter(|o| o.seq == seq).ok_or_else(answered)
+    }
+
+    /// An outstanding request must keep its bytes.
+    pub fn note_advice(&mut self, all: &[(LicenseId, VendorAdvice)]) -> Done {
+        all.iter().try_for_each(|(_, advice)| inputs::text("reason", &advice.reason, MAX_MESSAGE))?;
+        for (license, advice) in all.iter().cloned() {
+            let account = self.state.license(license).and_then(|license| self.state.account(license.account));
+            if account.is_some_and(|account| account.sync.outstanding.is_none()) {
+                self.state.sent_advice.put(SentAdvice { license, advice }, self.changes);
+            }
+        }
+        Ok(Outcome::Done)
+    }
+
+    /// Stores what the next synchronization tells the vendor, so that every leader sends the same bytes.
+    pub fn freeze_shortfalls(&mut self, account: AccountId) {
+        let all = self.state.licenses(account).map(|license| (license, self.state.shortfall(license)));
+        let changed = all.filter(|(license, shortfall)| license.shortfall_sent != *shortfall);
+        for (id, shortfall) in Vec::from_iter(changed.map(|(license, shortfall)| (license.id, shortfall))) {
+            self.change_license(id, |license| license.shortfall_sent = shortfall);
+        }
     }
 }

@@ -1,10 +1,8 @@
-//! The certificate for products: requested, signed by central, and about to expire.
-
-mod browser;
+//! Certificates are requested, signed or imported, and raise an alert before they expire.
 
 use super::{
-    CurrentCertificate, MAX_SERVER_HOSTS, ServerCertificate, ServerKey, ServerNames, ServerRequest, SignedCertificate,
-    WantedCertificate,
+    BrowserCertificate, CurrentCertificate, MAX_BROWSER_HOSTS, MAX_SERVER_HOSTS, ServerCertificate, ServerKey,
+    ServerNames, ServerRequest, SignedCertificate, WantedCertificate,
 };
 use crate::alerts::{Alert, AlertKey, AlertKind, warning};
 use crate::basics::{AccountId, MAX_TEXT, Millis, Refusal, VendorId, inputs, invalid};
@@ -143,6 +141,41 @@ impl Apply<'_> {
             acknowledged: None,
         });
     }
+
+    /// Uses a certificate that the leader has checked. `None`: browsers receive that of the cluster CA again.
+    pub fn set_browser_certificate(&mut self, certificate: Option<&BrowserCertificate>) -> Done {
+        if let Some(certificate) = certificate {
+            check_browser_certificate(certificate)?;
+            self.check_sealed("key", &certificate.key)?;
+        }
+        let certificate = certificate.map(|c| BrowserCertificate { imported: self.now, ..c.clone() });
+        *self.state.browser_certificate.edit(self.changes) = certificate.map(Arc::new);
+        self.drop_alert(&about_browser());
+        self.mark_browser_expiring();
+        Ok(Outcome::Done)
+    }
+
+    /// Raises an alert when it expires soon, because only an administrator can import a new one.
+    pub fn mark_browser_expiring(&mut self) {
+        let certificate = self.state.browser_certificate.get().clone();
+        let Some(certificate) = certificate.filter(|certificate| certificate.expiring(self.state.meta.expiry)) else {
+            return;
+        };
+        let expires = self.expiry_in_words(certificate.not_after);
+        let message = format!("The certificate for browsers, of {}, {expires}.", certificate.common_name);
+        let action = "Import a new one: `licraft cert import-browser FILE`. If it expires, browsers get a certificate \
+                      from the cluster CA.";
+        self.put_alert(Alert {
+            key: about_browser(),
+            severity: Severity::Major,
+            account: None,
+            raised: self.now,
+            due: Some(certificate.not_after),
+            message,
+            action: action.to_owned(),
+            acknowledged: None,
+        });
+    }
 }
 
 fn about_server(kind: AlertKind) -> AlertKey {
@@ -155,4 +188,17 @@ fn check_server_names(names: &ServerNames) -> Result<(), Refusal> {
         return Err(invalid(format!("A certificate has 1 to {MAX_SERVER_HOSTS} names, the common name among them.")));
     }
     hosts.iter().try_for_each(|host| inputs::text("host name", host, MAX_TEXT))
+}
+
+fn about_browser() -> AlertKey {
+    AlertKey { kind: AlertKind::CertificateExpiring, source: "browser certificate".to_owned() }
+}
+
+fn check_browser_certificate(certificate: &BrowserCertificate) -> Result<(), Refusal> {
+    inputs::text("common name", &certificate.common_name, MAX_TEXT)?;
+    if certificate.hosts.len() > MAX_BROWSER_HOSTS {
+        return Err(invalid(format!("A certificate for browsers has at most {MAX_BROWSER_HOSTS} names.")));
+    }
+    certificate.hosts.iter().try_for_each(|host| inputs::text("host name", host, MAX_TEXT))?;
+    inputs::chain(&certificate.chain)
 }
