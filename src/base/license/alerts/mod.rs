@@ -1,16 +1,19 @@
 //! Alerts and notifications.
 
 mod apply;
+mod kinds;
 mod limits;
 mod notices;
 mod records;
 pub mod warning;
 
+pub use kinds::AlertKind;
 pub use limits::{MAX_DELIVERIES, MAX_NOTICES, MAX_PAST_ALERTS, MAX_RAISED_ALERTS, MAX_RECEIVERS};
 pub use notices::{DeliveryAttempt, Notice, Receiver, Sent};
-pub use records::{Acknowledgement, Alert, AlertKey, AlertKind, PastAlert};
+pub use records::{Acknowledgement, Alert, AlertKey, PastAlert};
 
 use crate::state::State;
+use kinds::RaisedBy;
 
 impl State {
     pub fn alerts(&self) -> impl Iterator<Item = &Alert> + Send + '_ {
@@ -29,44 +32,8 @@ impl State {
     /// Whether this alert follows from the records, so that commands cannot raise or clear it.
     #[must_use]
     pub fn keeps_alert(key: &AlertKey) -> bool {
-        follows_from_records(key)
-    }
-}
-
-/// Kinds that follow from the records. Commands cannot raise or clear them.
-pub(crate) fn follows_from_records(key: &AlertKey) -> bool {
-    match key.kind {
-        AlertKind::InsufficientLicenses
-        | AlertKind::SynchronizationOverdue
-        | AlertKind::SynchronizationFailed
-        | AlertKind::AccountPending
-        | AlertKind::CommonNamePending
-        | AlertKind::CertificateExpiring
-        | AlertKind::LicensesExpiring
-        | AlertKind::LicensesExpired
-        | AlertKind::FailedToConnect
-        | AlertKind::FailedToRenew
-        | AlertKind::DeviceClaimed
-        | AlertKind::BorrowedUnknown
-        | AlertKind::DuplicateInstance => true,
-        AlertKind::ClusterDegraded
-        | AlertKind::WitnessLost
-        | AlertKind::DiskSpace
-        | AlertKind::Conflict
-        | AlertKind::LicensesRunningOut
-        | AlertKind::LicensesDenied
-        | AlertKind::ProofExpiring
-        | AlertKind::ProofExpired
-        | AlertKind::SynchronizationNeeded
-        | AlertKind::TokenExpiring
-        | AlertKind::TokenRejected
-        | AlertKind::CredentialExpiring
-        | AlertKind::RuleBypassed
-        | AlertKind::BackupFailed
-        | AlertKind::NoticesDelayed
-        | AlertKind::NodeMoved => false,
-        // Other alerts of this kind are about the clock of a node that is not the leader.
-        AlertKind::ClockSkew => is_about_clock(key),
+        // Other alerts about clocks are about a node that is not the leader.
+        key.kind.raised_by() == RaisedBy::Records || is_about_clock(key)
     }
 }
 

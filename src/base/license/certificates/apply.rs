@@ -130,16 +130,7 @@ impl Apply<'_> {
             Some(vendor) if self.state.has_several_vendors() => format!("{action} Use an account of {}.", vendor.name),
             _ => action.to_owned(),
         };
-        self.put_alert(Alert {
-            key: about_server(kind),
-            severity: Severity::Major,
-            account: None,
-            raised: self.now,
-            due,
-            message,
-            action,
-            acknowledged: None,
-        });
+        self.put_alert(Alert { due, ..Alert::new(about_server(kind), Severity::Major, message, action) });
     }
 
     /// Uses a certificate that the leader has checked. `None`: browsers receive that of the cluster CA again.
@@ -165,16 +156,8 @@ impl Apply<'_> {
         let message = format!("The certificate for browsers, of {}, {expires}.", certificate.common_name);
         let action = "Import a new one: `licraft cert import-browser FILE`. If it expires, browsers get a certificate \
                       from the cluster CA.";
-        self.put_alert(Alert {
-            key: about_browser(),
-            severity: Severity::Major,
-            account: None,
-            raised: self.now,
-            due: Some(certificate.not_after),
-            message,
-            action: action.to_owned(),
-            acknowledged: None,
-        });
+        let alert = Alert::new(about_browser(), Severity::Major, message, action);
+        self.put_alert(Alert { due: Some(certificate.not_after), ..alert });
     }
 }
 

@@ -124,7 +124,7 @@ pub struct RoleChange {
 }
 
 impl Meta {
-    /// See [`Apply::note_absence`].
+    /// Records a server outage that started at `since`. If the last one ended only recently, both count as one.
     pub(crate) fn note_absence(&mut self, since: Millis) {
         if since >= self.resumed_at.plus(RESUME_GRACE) {
             self.left_at = since;

@@ -8,8 +8,7 @@ use smallvec::smallvec;
 
 impl Apply<'_> {
     pub fn label_license(&mut self, id: LicenseId, add: &[String], remove: &[String]) -> Done {
-        let missing = || refuse(Reason::NotFound, format!("There is no license {id}."));
-        let license = self.state.license(id).ok_or_else(missing)?;
+        let license = self.license(id)?;
         add.iter().try_for_each(|label| check_label(label).map_err(at("add")))?;
         let mut labels: Vec<String> =
             license.labels.iter().chain(add).filter(|l| !remove.contains(l)).cloned().collect();
@@ -34,6 +33,10 @@ impl Apply<'_> {
 
     pub fn change_license(&mut self, id: LicenseId, change: impl FnOnce(&mut License)) {
         self.state.licenses.edit(&id, self.changes).map(change);
+    }
+
+    pub fn license(&self, id: LicenseId) -> Result<&License, Refusal> {
+        self.state.license(id).ok_or_else(|| refuse(Reason::NotFound, format!("There is no license {id}.")))
     }
 }
 

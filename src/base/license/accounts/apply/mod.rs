@@ -336,10 +336,11 @@ impl Apply<'_> {
     pub fn alert_account(&mut self, kind: AlertKind, id: AccountId, severity: Severity, message: String, action: &str) {
         let Some(account) = self.state.account(id) else { return };
         let key = AlertKey { kind, source: account.name.clone() };
-        let due = account.sync.due;
-        let action = action.to_owned();
-        let (raised, acknowledged) = (self.now, None);
-        self.put_alert(Alert { key, severity, account: Some(id), raised, due, message, action, acknowledged });
+        self.put_alert(Alert {
+            account: Some(id),
+            due: account.sync.due,
+            ..Alert::new(key, severity, message, action)
+        });
     }
 
     pub fn drop_account_alert(&mut self, kind: AlertKind, id: AccountId) {

@@ -2,14 +2,12 @@
 
 mod notices;
 
-use super::{
-    Acknowledgement, Alert, AlertKey, AlertKind, MAX_PAST_ALERTS, MAX_RAISED_ALERTS, PastAlert, follows_from_records,
-};
+use super::{Acknowledgement, Alert, AlertKey, AlertKind, MAX_PAST_ALERTS, MAX_RAISED_ALERTS, PastAlert};
 use crate::basics::{MAX_MESSAGE, MAX_NAME, MAX_TAG, MAX_TEXT, Reason, Refusal, inputs, refuse};
-use crate::state::{Apply, Done, Outcome};
+use crate::state::{Apply, Done, Outcome, State};
 
 fn refuse_kept(key: &AlertKey) -> Result<(), Refusal> {
-    if follows_from_records(key) {
+    if State::keeps_alert(key) {
         let message = format!("\"{}\" alerts are raised and cleared by the licensing state itself.", key.kind.title());
         return Err(refuse(Reason::Invalid, message));
     }
@@ -29,7 +27,7 @@ impl Apply<'_> {
         inputs::text("source of the alert", &alert.key.source, longest)?;
         inputs::text("message of the alert", &alert.message, MAX_MESSAGE)?;
         inputs::text("action of the alert", &alert.action, MAX_MESSAGE)?;
-        let raised = self.state.alerts().filter(|a| !follows_from_records(&a.key)).count();
+        let raised = self.state.alerts().filter(|a| !State::keeps_alert(&a.key)).count();
         if self.state.alert(&alert.key).is_none() && raised >= MAX_RAISED_ALERTS {
             return Err(refuse(
                 Reason::Limit,

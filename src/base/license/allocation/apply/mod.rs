@@ -249,8 +249,7 @@ impl Apply<'_> {
     }
 
     pub fn limit_overage(&mut self, id: LicenseId, limit: OverUse) -> Done {
-        let license =
-            self.state.license(id).ok_or_else(|| refuse(Reason::NotFound, format!("There is no license {id}.")))?;
+        let license = self.license(id)?;
         let vendor = license.policy.over_use;
         if limit != OverUse::Allow && vendor.is_stricter_than(limit) {
             let message = format!(

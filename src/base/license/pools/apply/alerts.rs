@@ -85,16 +85,8 @@ impl Apply<'_> {
         let Some((severity, due, words, action)) = about else { return self.drop_alert(&key) };
         let (va, license) = (self.state.virtual_account(pool.va), self.state.license(pool.license));
         let (Some(va), Some(license)) = (va, license) else { return };
-        self.put_alert(Alert {
-            key,
-            severity,
-            account: Some(license.account),
-            raised: self.now,
-            due: Some(due),
-            message: words(&va.name, &license.name),
-            action: action.to_owned(),
-            acknowledged: None,
-        });
+        let alert = Alert::new(key, severity, words(&va.name, &license.name), action);
+        self.put_alert(Alert { account: Some(license.account), due: Some(due), ..alert });
     }
 }
 

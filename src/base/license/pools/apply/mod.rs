@@ -207,8 +207,7 @@ impl Apply<'_> {
         quantity: u64,
         start: Option<Millis>,
     ) -> Done {
-        let missing = || refuse(Reason::NotFound, format!("There is no license {license}."));
-        let known = self.state.license(license).ok_or_else(missing)?;
+        let known = self.license(license)?;
         let (account, license_name) = (known.account, known.name.clone());
         let (source, target) = (self.va(from)?, self.va(to)?);
         if source.account != account || target.account != account || from == to || quantity == 0 {

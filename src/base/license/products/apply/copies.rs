@@ -89,8 +89,8 @@ impl Apply<'_> {
         }
         if self.state.alert(&copies_alert_key(id)).is_some() || self.duplicate_alerts(account).len() < MAX_CLAIMS {
             let action = format!("Register each copy that you need again, with its own serial number. {then}");
-            let (key, severity, account, raised) = (copies_alert_key(id), Severity::Major, Some(account), self.now);
-            self.put_alert(Alert { key, severity, account, raised, due: None, message, action, acknowledged: None });
+            let alert = Alert::new(copies_alert_key(id), Severity::Major, message, action);
+            self.put_alert(Alert { account: Some(account), ..alert });
         }
         let again = || format!("Two copies of instance {id} were running; register again with a token.");
         if removes { Err(refuse(Reason::InstanceUnknown, again())) } else { Ok(()) }

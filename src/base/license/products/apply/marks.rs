@@ -1,6 +1,6 @@
 //! Instances that have failed to connect or to renew: marked by day, with one alert for each virtual account.
 
-use crate::alerts::{Alert, AlertKey, AlertKind};
+use crate::alerts::{Alert, AlertKind};
 use crate::basics::{InstanceId, MARKS_PER_APPLY, MAX_MESSAGE, Millis, VirtualAccountId, inputs};
 use crate::history::Severity;
 use crate::products::limits::{LAPSED_BEFORE, SILENT_BEFORE};
@@ -59,7 +59,7 @@ impl Apply<'_> {
                 Some(alert) => {
                     // The count is news at 10, 100, and so on.
                     let grown = before > 0 && before.checked_ilog10() < count.checked_ilog10();
-                    self.put_alert(Alert { key: key.clone(), ..alert });
+                    self.put_alert(alert);
                     if grown && self.state.has_orders() {
                         self.repeat_alert(&key);
                     }
@@ -91,17 +91,10 @@ impl Apply<'_> {
                 action,
             )
         };
-        Some(Alert {
-            key: AlertKey { kind, source: String::new() },
-            severity,
-            account: Some(va.account),
-            raised: self.now,
-            due: Some(Millis(day * Millis::DAY)),
-            message: inputs::cut(&format!("{count} of \"{}\" {what}. The first one is {first}.", va.name), MAX_MESSAGE)
-                .to_owned(),
-            action: action.to_owned(),
-            acknowledged: None,
-        })
+        let message = format!("{count} of \"{}\" {what}. The first one is {first}.", va.name);
+        let key = self.state.instances_alert_key(kind, va.id)?;
+        let alert = Alert::new(key, severity, inputs::cut(&message, MAX_MESSAGE).to_owned(), action);
+        Some(Alert { account: Some(va.account), due: Some(Millis(day * Millis::DAY)), ..alert })
     }
 }
 

@@ -220,8 +220,7 @@ impl Apply<'_> {
              token may be stolen: revoke token {token}, then acknowledge this alert."
         );
         let key = AlertKey { kind: AlertKind::DeviceClaimed, source: format!("instance {id}") };
-        let (severity, account, raised) = (Severity::Major, Some(account), self.now);
-        self.put_alert(Alert { key, severity, account, raised, due: None, message, action, acknowledged: None });
+        self.put_alert(Alert { account: Some(account), ..Alert::new(key, Severity::Major, message, action) });
     }
 
     /// Removes the newcomer's devices from all instances except `except`. If it is an instance's own device, the

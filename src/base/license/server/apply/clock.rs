@@ -67,18 +67,9 @@ impl Apply<'_> {
             hours / 24,
             hours % 24
         );
-        self.put_alert(Alert {
-            key: about_clock(),
-            severity: Severity::Major,
-            account: None,
-            raised: self.now,
-            due: None,
-            message: message.clone(),
-            action: "Correct the clock with NTP. If the new time is correct, run `licraft clock accept`, or \
-                     synchronize with central. Until then, no license or certificate expires."
-                .to_owned(),
-            acknowledged: None,
-        });
+        let action = "Correct the clock with NTP. If the new time is correct, run `licraft clock accept`, or \
+                      synchronize with central. Until then, no license or certificate expires.";
+        self.put_alert(Alert::new(about_clock(), Severity::Major, message.clone(), action));
         if new {
             self.event(Severity::Major, None, "clock-doubted", message);
         }
@@ -87,15 +78,10 @@ impl Apply<'_> {
     /// Ends the doubt. If the jump was real, the skipped time counts as a server outage.
     fn settle_clock(&mut self, skipped: bool, message: &str) {
         if skipped {
-            self.note_absence(self.before);
+            self.state.meta.note_absence(self.before);
             self.state.meta.resumed_at = self.now;
         }
         self.drop_alert(&about_clock());
         self.event(Severity::Informational, None, "clock-settled", message.to_owned());
-    }
-
-    /// Records a server outage that started at `since`. If the last one ended only recently, both count as one.
-    pub fn note_absence(&mut self, since: Millis) {
-        self.state.meta.note_absence(since);
     }
 }

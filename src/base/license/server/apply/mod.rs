@@ -62,7 +62,7 @@ impl Apply<'_> {
     pub fn resume(&mut self, node_id: u64, term: u64, cause: &str, planned: bool, gap_ms: u64) -> Done {
         inputs::text("cause", cause, MAX_TEXT)?;
         if !std::mem::take(&mut self.state.meta.resuming) {
-            self.note_absence(self.before);
+            self.state.meta.note_absence(self.before);
         }
         self.state.meta.resumed_at = self.now;
         let change = RoleChange { at: self.now, term, node_id, cause: cause.to_owned(), planned, gap_ms };
