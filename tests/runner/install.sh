@@ -86,9 +86,13 @@ prepare_machine() {
 
 # prebuilt NAME VERSION: from conda-forge, if this machine has micromamba. That saves minutes of compiling.
 prebuilt() {
+    prebuilt_environment "$1" "$1=$2" && mkdir -p "$tools/bin" && ln -sf "../$1/bin/$1" "$tools/bin/$1"
+}
+
+# prebuilt_environment DIRECTORY PACKAGE=VERSION: the same, but it stays out of PATH.
+prebuilt_environment() {
     command -v micromamba >/dev/null &&
-        micromamba create --quiet --yes --prefix "$tools/$1" --channel conda-forge "$1=$2" &>/dev/null &&
-        mkdir -p "$tools/bin" && ln -sf "../$1/bin/$1" "$tools/bin/$1"
+        micromamba create --quiet --yes --prefix "$tools/$1" --channel conda-forge "$2" &>/dev/null
 }
 
 # cargo_tool NAME VERSION
