@@ -3,6 +3,17 @@
 //! [`State`] is plain data. Only [`State::apply`] changes it, and every change is a [`Command`]. This crate does no
 //! I/O, reads no clock, uses no random numbers and does not depend on hash order. So replicas that apply the same
 //! commands are equal, byte for byte.
+//!
+//! Each module is a subject, with its records, its questions (`impl State`), its limits and, in `apply`, the effects of
+//! its commands (`impl Apply`). Records and questions use only the subjects that are declared before them, with these
+//! exceptions:
+//!
+//! - `state` and `command` list the records of all subjects, because each list is one stored format.
+//! - An effect can call later subjects, because a command is atomic: removing a product also frees its seats.
+//! - `frozen` has old rules of all subjects, and each subject calls its own.
+//! - Three records contain a part of a later subject, and their format cannot change: an [`Account`] has its
+//!   [`SyncState`], a [`License`] its [`Shortfall`], and an [`Instance`] its seats and claims.
+//! - Accounts write their events to `history`, which asks them when they were created.
 
 #![deny(clippy::disallowed_types, clippy::disallowed_methods, clippy::disallowed_macros, clippy::float_arithmetic)]
 #![forbid(unsafe_code)]

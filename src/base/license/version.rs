@@ -1,10 +1,11 @@
 //! Two versions of the program in one cluster. No node uses anything new before all nodes support it.
 //!
 //! A release that adds a command, a field or a variant, or changes the effect of a command, increases [`DATA_VERSION`]
-//! by one. [`Command::data_version`] names new parts of commands, and `apply` does new things only if
+//! by one. [`crate::Command::data_version`] names new parts of commands, and `apply` does new things only if
 //! [`State::data_version`] allows it. So both versions have equal replicas, and a cluster can go back until its
-//! upgrade is finished. The texts of events, alerts, refusals and the audit log are part of the state, too. Code for the
-//! version before the last release can be deleted.
+//! upgrade is finished. The texts of events, alerts, refusals and the audit log are part of the state, too.
+//!
+//! The rules of every released version stay for ever, in `frozen`: data of any age must still open.
 //!
 //! All changes of one release share one version, which stays open until the release (`docs/extending.md`).
 

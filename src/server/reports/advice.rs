@@ -108,7 +108,9 @@ impl<'a> Advice<'a> {
     /// The part of [`Self::missing`] that denied products lack now.
     #[must_use]
     pub fn unmet(&self) -> u64 {
-        self.sum(|one| one.missing().saturating_sub(one.holding.pool.shortage()).min(one.holding.pool.unmet_by_shortage))
+        self.sum(|one| {
+            one.missing().saturating_sub(one.holding.pool.shortage()).min(one.holding.pool.unmet_by_shortage)
+        })
     }
 
     /// How many of the missing licenses a transfer can cover.

@@ -121,7 +121,7 @@ fn the_subjects_of_central_have_no_import_cycle() {
     }
 }
 
-fn sources(path: &Path) -> Vec<PathBuf> {
+pub(super) fn sources(path: &Path) -> Vec<PathBuf> {
     match std::fs::read_dir(path) {
         Ok(entries) => entries.flat_map(|entry| sources(&entry.unwrap().path())).collect(),
         Err(_) => vec![path.with_extension("rs")],

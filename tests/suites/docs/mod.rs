@@ -3,6 +3,7 @@
 mod alerts;
 mod architecture;
 mod commands;
+mod license_subjects;
 mod links;
 mod settings;
 mod sizing;

@@ -257,5 +257,9 @@ fn commands_have_the_same_results_in_all_programs_with_their_data_version() {
 
 #[test]
 fn an_older_version_does_not_see_tables_that_are_empty() {
-    assert_eq!(State::default().records().count(), 4, "a new table is `maybe`, `map` or `ring` (license/tables.rs)");
+    assert_eq!(
+        State::default().records().count(),
+        4,
+        "a new table is `maybe`, `map` or `ring` (license/state/tables.rs)"
+    );
 }

@@ -1,4 +1,6 @@
-//! Who may do what.
+//! Who may do what. Users, API clients and admin identities have a [`Role`], for the whole server or for some accounts.
+//! Every front end asks the same [`Rights`], so that none shows another account. Sessions are replicated, and so
+//! outlast a failover.
 
 mod apply;
 mod limits;

@@ -1,4 +1,6 @@
-//! Vendors and accounts.
+//! Whose licenses the server holds. An account is bound to one customer at one vendor's central. It is requested,
+//! approved, and active once central has certified it. Its virtual accounts divide it into departments. All later
+//! subjects belong to an account, so its deletion removes their records, too.
 
 mod apply;
 mod limits;

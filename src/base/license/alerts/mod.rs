@@ -1,4 +1,6 @@
-//! Alerts and notifications.
+//! What needs an administrator now. There is one alert for each kind and source, so a lasting problem is not repeated.
+//! Some alerts follow from the records and clear themselves, and nodes raise the others. A change of an alert stores
+//! its notification in the same command, so that a failover loses none.
 
 mod apply;
 mod kinds;

@@ -31,7 +31,7 @@ pub struct Alert {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Acknowledgement {
     pub at: Millis,
-    /// See [`Event::actor`].
+    /// See [`crate::Event::actor`].
     pub by: String,
 }
 
@@ -43,7 +43,7 @@ pub struct PastAlert {
     /// Its last content.
     pub alert: Alert,
     pub cleared: Millis,
-    /// The actor whose request removed the cause; see [`Event::actor`].
+    /// The actor whose request removed the cause; see [`crate::Event::actor`].
     pub cleared_by: String,
 }
 

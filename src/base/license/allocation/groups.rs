@@ -216,7 +216,7 @@ impl State {
         [MemberKind::User, MemberKind::Host, MemberKind::Subnet].into_iter().filter(is_present).collect()
     }
 
-    /// Whether a request of this instance must be wrapped in [`Command::WithSource`].
+    /// Whether a request of this instance must be wrapped in [`crate::Command::WithSource`].
     #[must_use]
     pub fn needs_source(&self, instance: &Instance, address: IpAddr) -> bool {
         self.has_subnets(instance.va)

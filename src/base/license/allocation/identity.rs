@@ -92,7 +92,7 @@ impl Instance {
 }
 
 impl State {
-    /// Whether a request from this host must be wrapped in [`Command::WithHost`].
+    /// Whether a request from this host must be wrapped in [`crate::Command::WithHost`].
     #[must_use]
     pub fn needs_host(&self, instance: InstanceId, host: &str) -> bool {
         self.has_rule_files() && self.instance(instance).is_some_and(|known| known.host() != Some(host))

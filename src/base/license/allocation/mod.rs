@@ -1,6 +1,7 @@
 //! Allocation rules: who may have a license, how many, and what is kept for whom. `docs/allocation.md` states them.
 //!
-//! A request looks up the rules of its own user, label and groups, so its cost does not grow with the number of rules.
+//! A request looks up the rules of its own user, label and groups, and `holders.rs` keeps the sums for each of these.
+//! So the cost of a request grows neither with the number of rules nor with the number of holders.
 
 mod apply;
 mod borrowing;

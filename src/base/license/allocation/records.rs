@@ -7,7 +7,7 @@ use smol_str::SmolStr;
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// An administrator's rule for one license in one virtual account. See `../allocation.rs`.
+/// An administrator's rule for one license in one virtual account.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct AllocationRule {
@@ -145,7 +145,7 @@ impl LicenseId {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum RuleTarget {
-    /// In a stored rule, the name is folded like [`Holder::folded_user`].
+    /// In a stored rule, the name is folded like [`crate::Holder::folded_user`].
     User(SmolStr),
     Label(SmolStr),
     Group(GroupId),

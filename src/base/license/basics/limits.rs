@@ -1,4 +1,4 @@
-//! All limits and periods of the licensing rules, with their reasons.
+//! The limits that several subjects share. Each subject has its own in a file with this name.
 //!
 //! Two reasons occur often. A record must be much smaller than 128 KiB, because the image does not store larger values
 //! in line. And a command must cause only a limited amount of work on each replica.
@@ -25,7 +25,7 @@ pub const MAX_CHAIN: usize = 4;
 
 /// Licenses of one instance. This is also the width of the bit set in [`crate::LastAnswer::Authorized`].
 pub const MAX_LICENSES_PER_INSTANCE: usize = 64;
-/// A license count. With [`MAX_INSTANCES`] (2^20), all sums stay below 2^60 and fit into an `i64`.
+/// A license count. With [`crate::MAX_INSTANCES`] (2^20), all sums stay below 2^60 and fit into an `i64`.
 pub const MAX_COUNT: u64 = 1 << 40;
 /// How long a denied job or seat counts as unmet without a retry, unless two leases are longer. It outlasts the
 /// intervals of retry loops and of monitoring.

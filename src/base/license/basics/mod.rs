@@ -1,4 +1,6 @@
-//! What all subjects use.
+//! What every subject uses: ids and time, the checks of texts, and the two ways to say no. A [`Refusal`] rejects a
+//! whole command, which then changes nothing. A [`Denial`] withholds one license, while the rest of the request goes
+//! on.
 
 mod denial;
 mod ids;

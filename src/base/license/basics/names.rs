@@ -1,4 +1,4 @@
-//! Stable kebab-case names for licensing, which the protocols, the APIs and the command line use.
+//! Gives an enum the stable names that the protocols, the APIs and the command line use.
 
 macro_rules! names {
     ($type:ident { $($variant:pat => $name:literal,)* }) => {

@@ -1,4 +1,6 @@
-//! The certificate for products: the names that it needs, the current one, and the requested one.
+//! The TLS certificates of the server. All nodes present the same ones, so they are part of the state. Central signs
+//! the certificate for products, perhaps weeks after the request if files are exchanged. So the state has a wanted
+//! certificate beside the current one.
 
 mod apply;
 mod limits;

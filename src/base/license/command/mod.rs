@@ -1,4 +1,6 @@
-//! All commands.
+//! All commands. They are stored in the log, so their order and their fields are a format that only grows at its end. A
+//! released command cannot get a field either, because callers build it. A later option is therefore a command that
+//! wraps it, such as [`Command::WithHost`].
 
 mod version;
 
@@ -84,7 +86,7 @@ pub enum Command {
         cause: String,
         /// Whether the change was planned.
         planned: bool,
-        /// See [`RoleChange::gap_ms`].
+        /// See [`crate::RoleChange::gap_ms`].
         gap_ms: u64,
     },
     /// Every replica calculates its digest when it applies this, so all do so at the same index.
@@ -179,7 +181,7 @@ pub enum Command {
         expires_days: u64,
         max_uses: u64,
         export_controlled: bool,
-        /// See [`Token::replaces`]. Such a token can be used only once.
+        /// See [`crate::Token::replaces`]. Such a token can be used only once.
         replaces: Option<String>,
     },
     RevokeToken {
@@ -223,7 +225,7 @@ pub enum Command {
         /// Another key that the product has proved to have. Its device is registered with this key.
         former_key: Option<Digest32>,
     },
-    /// A numbered request of a registered product. See [`LastRequest`].
+    /// A numbered request of a registered product. See [`crate::LastRequest`].
     Numbered {
         instance: InstanceId,
         number: u64,
@@ -233,7 +235,7 @@ pub enum Command {
         action: InstanceAction,
         sender: Sender,
     },
-    /// An administrator removes an instance. See [`Unreturned`] for the licenses that are not free at once.
+    /// An administrator removes an instance. See [`crate::Unreturned`] for the licenses that are not free at once.
     RemoveInstance {
         instance: InstanceId,
     },
@@ -411,12 +413,12 @@ pub enum Command {
     UseDataVersion {
         version: u64,
     },
-    /// See [`Account::contact`].
+    /// See [`crate::Account::contact`].
     SetContact {
         account: AccountId,
         contact: String,
     },
-    /// See [`Instance::location`].
+    /// See [`crate::Instance::location`].
     SetLocation {
         instance: InstanceId,
         location: String,
@@ -468,7 +470,7 @@ pub enum Command {
     AdmitUser {
         user: User,
     },
-    /// Replaces [`RoleChange::gap_ms`] of the take-over in `term` with what another host has measured.
+    /// Replaces [`crate::RoleChange::gap_ms`] of the take-over in `term` with what another host has measured.
     NoteGap {
         term: u64,
         gap_ms: u64,
@@ -486,7 +488,7 @@ pub enum Command {
         quantity: u64,
         start: Millis,
     },
-    /// Carries out [`Self::CreateToken`] for a token that is [`Token::ephemeral`].
+    /// Carries out [`Self::CreateToken`] for a token that is [`crate::Token::ephemeral`].
     ForJobs {
         command: Box<Command>,
     },
@@ -526,7 +528,7 @@ pub enum Command {
     DeleteGroup {
         group: GroupId,
     },
-    /// See [`License::overage_limit`]. [`OverUse::Allow`] leaves only the vendor's limit.
+    /// See [`crate::License::overage_limit`]. [`OverUse::Allow`] leaves only the vendor's limit.
     LimitOverage {
         license: LicenseId,
         limit: OverUse,
@@ -594,7 +596,7 @@ pub enum Command {
         days: Option<u64>,
         max_uses: Option<u64>,
     },
-    /// Records a [`TokenRejection`].
+    /// Records a [`crate::TokenRejection`].
     NoteRejection {
         token: TokenId,
         requester: String,

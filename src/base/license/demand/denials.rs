@@ -79,7 +79,7 @@ impl Instance {
         fingerprint(&["step", &self.udi.pid, self.user_key(), host, tag])
     }
 
-    /// See [`UnmetDemand::key`]. No part can contain a line break.
+    /// See [`crate::UnmetDemand::key`]. No part can contain a line break.
     pub(crate) fn requester(&self) -> String {
         match self.ephemeral {
             true => [&self.udi.pid, self.user_key(), self.host_name.as_deref().unwrap_or_default()].join("\n"),
@@ -197,8 +197,8 @@ impl State {
         earlier.is_some_and(|earlier| earlier.is_retried && earlier.record.reason.as_str() == denied.reason.as_str())
     }
 
-    /// Whether the response to a job should take [`PARALLEL_STARTS`]. Otherwise a denied job can be gone before the
-    /// others of its batch arrive, which then look like its retries. A single loop is delayed only once.
+    /// Whether the response to a job should take [`crate::PARALLEL_STARTS`]. Otherwise a denied job can be gone before
+    /// the others of its batch arrive, which then look like its retries. A single loop is delayed only once.
     #[must_use]
     pub fn awaits_parallel_jobs(&self, id: InstanceId) -> bool {
         let Some(job) = self.instance(id) else { return false };

@@ -1,4 +1,6 @@
-//! Unmet demand, the demand log, and the words of a denial.
+//! What products wanted and did not get. Under a hard limit, the use never shows that a pool is too small. So each
+//! denial is recorded, and counts as unmet demand while somebody still needs the license. A retry must not count twice
+//! (`denials.rs`). The demand log has each request, so that `requirement.rs` can tell what pool would have served them.
 
 mod apply;
 mod denials;
@@ -157,7 +159,7 @@ impl State {
         own.chain(of_series)
     }
 
-    /// Whether [`Command::PassTime`] would remove expired demand, or go on with a change of groups.
+    /// Whether [`crate::Command::PassTime`] would remove expired demand, or go on with a change of groups.
     #[must_use]
     pub fn has_allocation_upkeep(&self, now: Millis) -> bool {
         !self.regroupings.is_empty() || self.index.demands.expiries.get_min().is_some_and(|(at, _)| *at <= now)

@@ -65,7 +65,7 @@ pub struct DemandEntry {
     pub at: Millis,
     pub kind: DemandKind,
     /// The id of the instance, or a hash of the user or device that shares the seats. From data version 8 on, a
-    /// request that was not served has its [`DenialRecord::series`] instead of the id.
+    /// request that was not served has its series of denials instead of the id.
     pub holder: u64,
     pub count: u64,
     /// The length of a wait, in milliseconds.
@@ -180,7 +180,7 @@ pub(crate) enum Sequel {
     None,
     /// One of the same instance, which is still asking.
     OwnRequest,
-    /// One that starts `after` this one has ended, and has one of these keys (see `../denials.rs`).
+    /// One that starts `after` this one has ended, and has one of these keys.
     NextStart {
         after: Millis,
         retry_key: u64,

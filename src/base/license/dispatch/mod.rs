@@ -1,4 +1,6 @@
-//! The only code that changes the state. It first checks a command, then carries it out completely.
+//! The way of a command: time passes, a repeated request gets its first outcome, the subject carries the command out,
+//! and the audit log records it. Then each subject catches up on what time has made due, a few records at a time,
+//! because nothing else may change the state.
 
 mod audit;
 

@@ -1,4 +1,6 @@
-//! The rules of older data versions.
+//! The rules of older data versions. Until an upgrade is finished, a new node must decide exactly as the old nodes do,
+//! and a log is replayed with the rules under which it was written. So these functions never change. Each file has the
+//! rules that the next version has replaced, and each present rule calls its old one at one gate at its top.
 
 pub(crate) mod upgrades;
 pub(crate) mod version_1;

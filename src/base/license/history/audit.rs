@@ -13,7 +13,7 @@ pub struct AuditEntry {
     /// Counts from 1.
     pub seq: u64,
     pub at: Millis,
-    /// The actor, as in [`Request::actor`].
+    /// The actor, as in [`crate::Request::actor`].
     pub actor: String,
     /// A stable kebab-case name.
     pub action: String,

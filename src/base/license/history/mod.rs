@@ -1,4 +1,6 @@
-//! Reads the history: events, the audit log, the names of what was deleted, and what is missing.
+//! What has happened: events for administrators, the audit log for auditors, and the names of what was deleted. The
+//! history must fit into memory and still cover three years. So each [`Topic`] has its own room, and a place that has
+//! lost something says since when.
 
 mod apply;
 mod audit;

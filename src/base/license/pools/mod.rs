@@ -1,4 +1,13 @@
-//! Pools.
+//! How many licenses a virtual account has, and whether they are enough. A [`Pool`] compares the terms of one license
+//! with its use. `supply.rs` says what a pool has at a time, and until when. Two rules add to what is purchased.
+//!
+//! **Grace** (`grace.rs`). Suppose 10 licenses have their last day on June 30, with 30 days of grace. On July 10, none
+//! are purchased but 10 are usable, even for a product that starts only then. Its shortage dates from July 1, not from
+//! its start. From July 31 on, a hard limit denies every request.
+//!
+//! **Substitution** (`substitution.rs`). Suppose Premium covers Basic, and 3 Premium and 5 Basic are purchased.
+//! Products use 1 Premium and 7 Basic. Premium lends its 2 spare licenses, so both balances are 0. A second Premium
+//! would leave Basic 1 short: a hard limit denies it, and otherwise Basic has a shortage.
 
 mod apply;
 mod expiry;

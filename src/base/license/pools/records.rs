@@ -23,11 +23,11 @@ pub struct Pool {
     /// Since when there are too few licenses.
     pub out_of_compliance_since: Option<Millis>,
     /// The last day on which these counts changed. `None` if there was never a purchase or usage. Earlier days are in
-    /// the [`UsageHistory`], which outlives the pool.
+    /// the [`crate::UsageHistory`], which outlives the pool.
     pub last_day: Option<UsageDay>,
     /// How often there were too few licenses.
     pub shortages: u64,
-    /// The sum of [`Instance::over_used`] in the present shortage.
+    /// The sum of what the products have over-used in the present shortage.
     pub over_used: u64,
     /// In the present shortage, until when the products without over-use were in compliance. The highest time while
     /// they still are.
@@ -109,7 +109,7 @@ impl Pool {
         self.balance().min(0).unsigned_abs()
     }
 
-    /// Whether a product is out of compliance with this license. See [`Instance::over_used_in`].
+    /// Whether a product is out of compliance with this license. See [`crate::Instance::over_used_in`].
     #[must_use]
     pub fn is_short_for(&self, over_used_in: Option<u64>) -> bool {
         self.shortage() > self.over_used || (self.shortage() > 0 && over_used_in == Some(self.shortages))

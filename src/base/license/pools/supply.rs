@@ -1,7 +1,7 @@
 //! What a pool has at a time, and until when. No later subject compares the dates of terms: each asks here.
 //!
-//! The answer has three layers. [`Pool::purchased_at`] adds up the terms in force. [`State::usable`] adds those in their
-//! grace period. [`State::lasts_until`] follows the terms of a license and of its substitutes through time.
+//! The answer has three layers. [`Pool::purchased_at`] adds up the terms in force. [`State::usable`] adds those in
+//! their grace period. [`State::lasts_until`] follows the terms of a license and of its substitutes through time.
 
 use super::{LICENSES_EXPIRED_SHOWN, OUTLOOK, Pool};
 use crate::basics::{AccountId, Cause, Denial, LicenseId, Millis, VirtualAccountId};
@@ -233,8 +233,8 @@ impl State {
         pool.balance().saturating_add_unsigned(usable - pool.purchased).max(0).unsigned_abs().min(usable)
     }
 
-    /// The end of the unbroken time for which the account has any term of a license or a substitute: the present one, or
-    /// else the last one. `Some(Millis(0))` if no term has started, and `None` if the time has no end.
+    /// The end of the unbroken time for which the account has any term of a license or a substitute: the present one,
+    /// or else the last one. `Some(Millis(0))` if no term has started, and `None` if the time has no end.
     fn account_paid_until(&self, license: &License) -> Option<Millis> {
         let ids = self.lenders(license.id).into_iter().chain([license.id]);
         let pools = ids.flat_map(|id| self.pools_with_terms(license.account, id));
@@ -249,8 +249,8 @@ impl State {
         Some(until)
     }
 
-    /// When a product that enforces its term stops, under a policy that takes no license away. Overage is granted in any
-    /// virtual account, so the terms of the whole account count. `None`: never, or the policy sets the date itself.
+    /// When a product that enforces its term stops, under a policy that takes no license away. Overage is granted in
+    /// any virtual account, so the terms of the whole account count. `None`: never, or the policy sets the date itself.
     pub(crate) fn enforced_until(&self, license: &License) -> Option<Millis> {
         if !self.has_orders() || license.policy.ends() {
             return None;

@@ -1,4 +1,5 @@
-//! Previews of commands: what a response of central would change, and what would be refused.
+//! What would happen: to a request, a rule file, a response of central, or the deletion of an account. A preview runs
+//! the real effects on a copy of the state wherever it can, so that it cannot differ from them. Copies are cheap.
 
 mod allowance;
 mod deletion;

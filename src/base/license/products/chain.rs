@@ -1,8 +1,8 @@
 //! Notices two running copies of one product instance.
 //!
 //! Each answer has a new link, which the next request names. So the links form a tree. One product stays on one line of
-//! it: a lost answer leaves a link that is never named, and a restored backup goes back on the line. Two named links that
-//! are not on one line prove two products.
+//! it: a lost answer leaves a link that is never named, and a restored backup goes back on the line. Two named links
+//! that are not on one line prove two products.
 
 use super::{MAX_FORKS, Udi};
 use serde::{Deserialize, Serialize};

@@ -1,4 +1,7 @@
-//! Product instances.
+//! Product instances: the devices, programs and jobs that have registered. A device must be counted once, whether it
+//! repeats its registration, is reset, or is copied. So an instance is bound to its key, and its responses form a chain
+//! that shows a copy. There can be a million instances, so time reaches them only through indexes, a few for each
+//! command.
 
 mod apply;
 mod chain;

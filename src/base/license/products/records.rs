@@ -125,7 +125,7 @@ pub struct Instance {
 // With the two counters of its `Arc`, an instance fits a block of 384 bytes. The next size of the allocator is 448.
 const _: () = assert!(size_of::<Instance>() + 16 <= 384);
 
-/// For whom a product holds its licenses. See `holders.rs`.
+/// For whom a product holds its licenses. See `allocation/holders.rs`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Holder {
     /// A name or a pseudonym. Can be empty.
@@ -156,7 +156,7 @@ pub struct Duplicate {
     pub doubled: Vec<LicenseId>,
 }
 
-/// A license that a product took although there were too few. See `over_use.rs`.
+/// A license that a product took although there were too few. See `pools/overage.rs`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OverUsed {
     pub license: LicenseId,

@@ -27,7 +27,7 @@ pub struct Revocation {
     pub reason: RevocationReason,
 }
 
-/// Revoked certificates that end on the same day. Each record of an image has at most [`REVOKED_BLOCK`].
+/// Revoked certificates that end on the same day. Each record of an image has at most [`crate::REVOKED_BLOCK`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RevokedBlock {
     /// The day on which they end, since the epoch.

@@ -2,8 +2,8 @@
 
 use crate::basics::Millis;
 
-/// The lease of a place in the queue is that of the seat, within these seconds: it outlasts the pauses of an agent after
-/// failures, and a dead waiter does not keep a seat idle for hours.
+/// The lease of a place in the queue is that of the seat, within these seconds: it outlasts the pauses of an agent
+/// after failures, and a dead waiter does not keep a seat idle for hours.
 pub const PLACE_SECONDS: std::ops::RangeInclusive<u64> = 30..=180;
 /// The waiters for one license in a virtual account. With caps or reservations, a request may look at all of them.
 pub const MAX_WAITERS: usize = 10_000;

@@ -1,6 +1,9 @@
-//! The queue for seats: first come, first served, with backfill. `docs/jobs.md` states its properties.
+//! The queue for seats: first come, first served, with backfill. `docs/jobs.md` states its properties. A waiter takes
+//! its seats with a request of its own, so no seat goes to a product that does not know of it.
 //!
-//! A waiter takes its seats with a request of its own, so no seat goes to a product that does not know of it.
+//! Suppose a pool has 10 seats, of which 8 are leased. Ann waits for 4, and then Bob for 1. The 2 free seats are kept
+//! for Ann, or small jobs would starve her. If 7 of the 8 were borrowed instead, the end of all running work would
+//! leave her only 3. Then nothing is kept for her, and Bob passes.
 
 mod add_ons;
 mod apply;

@@ -4,7 +4,7 @@ use crate::basics::{AccountId, InstanceId, LicenseId, Millis, VirtualAccountId};
 use crate::products::Udi;
 use serde::{Deserialize, Serialize};
 
-/// A product in the queue. See `../queue.rs`.
+/// A product in the queue.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Waiter {
     pub instance: InstanceId,
@@ -37,7 +37,7 @@ pub struct WaitPart {
     pub since: Millis,
 }
 
-/// What the waits of a device or job mean for its later requests. See `../apply/past_waits.rs`.
+/// What the waits of a device or job mean for its later requests.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct PastWait {

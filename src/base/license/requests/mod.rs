@@ -1,4 +1,6 @@
-//! The requests of products.
+//! The requests of registered products, where all earlier subjects meet. A request names all licenses that the product
+//! wants, and each one is granted or denied by itself. Requests are numbered, and the instance keeps the facts of its
+//! last response. So a request that is repeated after a failover changes nothing, and has the same response.
 
 mod apply;
 

@@ -1,4 +1,6 @@
-//! The sealing key for the secrets in the state, and the change to a new one.
+//! The change of the sealing key, after a data node has left with the old one. The leader encrypts the secrets again, a
+//! few for each command, while the server goes on. This subject knows every place with a secret ([`SealedPlace`]), so a
+//! new secret must be entered here.
 
 mod apply;
 

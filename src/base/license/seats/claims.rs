@@ -1,7 +1,7 @@
 //! Until when a license is paid for one holder, and until when the holder may use it.
 //!
-//! The terms of a pool can end on different days. So each holder has a rank ([`Claim`]), and is paid for as long as the
-//! pool has that many licenses.
+//! The terms of a pool can end on different days. So each holder has a rank ([`crate::Claim`]), and is paid for as long
+//! as the pool has that many licenses.
 
 use crate::basics::{LicenseId, Millis, VirtualAccountId};
 use crate::pools::highest;

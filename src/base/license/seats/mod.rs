@@ -1,4 +1,6 @@
-//! Seats.
+//! How long a product may keep a license. The server must never hand out a license that a silent product still uses. So
+//! a floating [`Seat`] has a lease, a borrowed one has a date, and a [`Claim`] ends with the grace period. The licenses
+//! of a removed product stay in use until then ([`Unreturned`]).
 
 mod apply;
 mod claims;

@@ -33,7 +33,7 @@ impl Seat {
     }
 }
 
-/// The place of a product among the holders of a license. See `paid.rs`.
+/// The place of a product among the holders of a license. See `claims.rs`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Claim {
     pub license: LicenseId,

@@ -1,4 +1,6 @@
-//! The records of the state. Each record is small, and each list in a record has a maximum length.
+//! Secrets in the state. The log also reaches a witness, which must neither read a secret nor forge a command. So a
+//! secret is [`Sealed`] with a key that only data nodes have, and a batch has a [`Seal`]. This crate sees only the name
+//! of that key. `rotation` replaces the key.
 
 mod apply;
 mod seal;

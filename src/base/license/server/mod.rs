@@ -1,4 +1,6 @@
-//! The server as a whole.
+//! The server as a whole: its identity, settings, members and time. Licenses expire by the clock, so a wrong clock or
+//! an outage could take them from products. [`Meta::expiry`] therefore stands still while the clock is in doubt, and
+//! nothing expires for a day after an outage. A restored server skips all numbers that the original may have used.
 
 mod apply;
 mod limits;

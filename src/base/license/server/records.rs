@@ -49,13 +49,13 @@ pub struct Meta {
     pub changed: Millis,
     /// The keys of the data nodes are not safe any more, and must be replaced.
     pub new_keys: bool,
-    /// See [`State::data_version`].
+    /// See [`crate::State::data_version`].
     pub data_version: u64,
     /// When data was lost, so that the holders of seats were no longer known.
     pub seats_forgotten: Millis,
     /// The longest lease of these seats, in seconds, that was longer than their policy says.
     pub forgotten_lease: u64,
-    /// Until when events were lost before data version 4, without a [`HistoryGap`].
+    /// Until when events were lost before data version 4, without a [`crate::HistoryGap`].
     pub events_lost: Option<Millis>,
     /// When data version 4 began. Older answers did not follow the terms.
     pub orders_since: Millis,
@@ -93,7 +93,7 @@ pub struct Member {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Retirement {
     pub at: Millis,
-    /// Who removed it; see [`Event::actor`].
+    /// Who removed it; see [`crate::Event::actor`].
     pub by: String,
 }
 

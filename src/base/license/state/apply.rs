@@ -55,13 +55,13 @@ pub(crate) struct Apply<'a> {
     pub taken: Vec<(VirtualAccountId, LicenseId)>,
     /// The grace periods that the open alerts still name, of licenses whose policy has just changed.
     pub former_graces: Vec<(LicenseId, u64)>,
-    /// See [`Command::WithSource`].
+    /// See [`crate::Command::WithSource`].
     pub source: Option<String>,
-    /// See [`Command::WithHost`].
+    /// See [`crate::Command::WithHost`].
     pub host: Option<Arc<str>>,
-    /// See [`Command::Enforcing`].
+    /// See [`crate::Command::Enforcing`].
     pub enforces: bool,
-    /// See [`Command::WithoutExpiry`].
+    /// See [`crate::Command::WithoutExpiry`].
     pub without_expiry: bool,
 }
 

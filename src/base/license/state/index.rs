@@ -30,15 +30,15 @@ pub(crate) struct Index {
     pub jobs: OrdSet<InstanceId>,
     pub queues: Queues,
     pub holdings: Holdings,
-    /// See [`PastWait::expires`].
+    /// See [`crate::PastWait::expires`].
     pub past_wait_ends: OrdSet<(Millis, AccountId, Udi)>,
     /// Instances by the first end of a borrowed license.
     pub borrowers: OrdSet<(Millis, InstanceId)>,
     /// The seats with a lease in each pool, by the time since which they are held.
     pub seats: OrdSet<(VirtualAccountId, LicenseId, Millis, InstanceId)>,
-    /// Instances by their first [`Claim::until`].
+    /// Instances by their first [`crate::Claim::until`].
     pub claim_ends: OrdSet<(Millis, InstanceId)>,
-    /// The keys of [`Unreturned`] licenses that are held back: by the key of the product, and by pool.
+    /// The keys of [`crate::Unreturned`] licenses that are held back: by the key of the product, and by pool.
     pub held_back: OrdSet<(Digest32, (Millis, InstanceId, LicenseId))>,
     pub held_back_in: OrdSet<(VirtualAccountId, LicenseId, Millis, InstanceId)>,
     pub holders: Holders,
@@ -63,7 +63,7 @@ pub(crate) struct Index {
     /// For each of [`Topic::EVENTS`], the kept events that have left the ring.
     pub old_events: [OrdSet<EventSeq>; Topic::EVENTS.len()],
     pub deleted: OrdSet<(Millis, u64)>,
-    /// See [`Reporter::idle_key`].
+    /// See [`crate::Reporter::idle_key`].
     pub idle_reporters: OrdSet<(u64, AccountId, Udi)>,
 }
 

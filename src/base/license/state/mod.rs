@@ -1,4 +1,6 @@
-//! The state, and the functions that read it.
+//! The frame in which all subjects work. The [`State`] is a set of tables, with indexes that follow from them. Its
+//! records are small and separate, so that a command writes only a few of them to disk. [`Apply`] carries out one
+//! command, and is the only way to change a table.
 
 mod apply;
 mod index;

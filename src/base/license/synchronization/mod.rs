@@ -1,4 +1,6 @@
-//! The state of an account's synchronization with central.
+//! The exchange with central: usage goes there, and purchases come back. A request may travel as a file for weeks, and
+//! any later leader may have to send it again. So its content is frozen when it begins, and sequence numbers give each
+//! response its effect exactly once.
 
 mod apply;
 mod conversions;

@@ -120,13 +120,13 @@ impl SyncState {
     }
 }
 
-/// The outstanding request. Together with the usage records at [`Stage::Sent`], it has the whole content of the
+/// The outstanding request. Together with the usage records at [`crate::Stage::Sent`], it has the whole content of the
 /// document, so that any later leader sends the same bytes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SyncOutstanding {
     pub seq: u64,
     pub begun: Millis,
-    /// The incarnation that started it ([`Meta::incarnation`], [`Meta::incarnation_since`]).
+    /// The incarnation that started it ([`crate::Meta::incarnation`], [`crate::Meta::incarnation_since`]).
     pub incarnation: u64,
     pub incarnation_since: Millis,
     /// [`SyncState::last_response`] at the start.
@@ -138,9 +138,9 @@ pub struct SyncOutstanding {
     pub server: Option<ServerRequest>,
     /// Whether this is the last one of the account.
     pub closing: bool,
-    /// Whether it contains [`Account::next_keys`].
+    /// Whether it contains [`crate::Account::next_keys`].
     pub renews_keys: bool,
-    /// Old licenses, each with its [`ConversionStatus::question`].
+    /// Old licenses, each with its [`crate::ConversionStatus::question`].
     pub conversions: Vec<(Digest32, bool)>,
 }
 

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 #[serde(default)]
 #[non_exhaustive]
 pub struct Shortfall {
-    /// The sum of [`Pool::unmet_by_shortage`].
+    /// The sum of [`crate::Pool::unmet_by_shortage`].
     pub unmet: u64,
     /// In the last 30 days.
     pub denials: u64,

@@ -1,4 +1,6 @@
-//! Licenses and their terms.
+//! What the vendor has sold. A [`License`] has the vendor's [`Policy`], and each [`Term`] is a quantity between two
+//! dates. Central sends all terms of an account at each synchronization, but administrators have divided them among
+//! virtual accounts. `placement.rs` recognizes each term and its renewals, so that they stay where they were put.
 
 mod apply;
 mod limits;

@@ -1,4 +1,5 @@
-//! The vendor's rules for the use of a license. Central stores and sends them as JSON, with the names that they have here.
+//! The vendor's rules for the use of a license. Central stores and sends them as JSON, with the names that they have
+//! here.
 
 use super::{
     ENFORCE_AFTER, LEASE_SECONDS, MAX_ATTRIBUTE_BYTES, MAX_ATTRIBUTES, MAX_BORROW_DAYS, MAX_GRACE_DAYS, MAX_LABEL,

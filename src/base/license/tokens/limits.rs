@@ -2,8 +2,8 @@
 
 /// Tokens of one virtual account. A new one can replace one that is no longer valid.
 pub const MAX_TOKENS_PER_VIRTUAL_ACCOUNT: usize = 1_000;
-/// The rejected products that a token remembers. No more are recorded within [`DENIAL_MEMORY`], so a leaked token
-/// cannot flood the event log.
+/// The rejected products that a token remembers. No more are recorded within [`crate::basics::DENIAL_MEMORY`], so a
+/// leaked token cannot flood the event log.
 pub(crate) const MAX_TOKEN_REJECTIONS: usize = 10;
 /// Uses of a token. This is more than the registrations of a hundred busy years.
 pub const MAX_TOKEN_USES: u64 = 1 << 40;

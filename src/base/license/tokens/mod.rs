@@ -1,4 +1,6 @@
-//! What administrators are told about a registration token: its name, its limits and its rejections.
+//! Registration tokens. A token lets a new product join a virtual account, and may fix its user and group. Tokens end
+//! up in installers and job scripts, where nobody sees them expire. So a token records its use and whom it has
+//! rejected.
 
 mod apply;
 mod limits;

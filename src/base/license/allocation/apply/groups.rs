@@ -1,4 +1,4 @@
-//! Changes of groups (see `../allocation/groups.rs`).
+//! Changes of groups.
 
 use crate::allocation::changes::GroupChange;
 use crate::allocation::limits::{MAX_GROUP_MEMBERS, MAX_GROUPS};

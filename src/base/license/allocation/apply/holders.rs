@@ -1,4 +1,4 @@
-//! Changes of users and labels (see `../holders.rs`).
+//! Changes of users and labels.
 
 use crate::allocation::lookup::Rules;
 use crate::allocation::{RuleTarget, differences};

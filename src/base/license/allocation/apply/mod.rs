@@ -1,4 +1,4 @@
-//! Changes of allocation rules and of the overage limit (see `../allocation.rs`).
+//! Changes of allocation rules and of the overage limit.
 
 mod groups;
 mod holders;

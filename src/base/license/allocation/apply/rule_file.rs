@@ -1,4 +1,4 @@
-//! Applies the changes of a rule file at once (see `../allocation/changes.rs`).
+//! Applies the changes of a rule file at once.
 
 use super::groups::check_group_name;
 use crate::allocation::changes::{GroupChange, RuleChange};

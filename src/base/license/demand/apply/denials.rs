@@ -1,4 +1,4 @@
-//! Writes the records of denials and waits (see `../denials.rs`).
+//! Writes the records of denials and waits.
 
 use crate::allocation::{RuleTarget, SeatRule, differences};
 use crate::basics::{DENIAL_MEMORY, LicenseId, MAX_COUNT, Millis, Reason, RefusedLicense, TokenId, VirtualAccountId};
@@ -167,7 +167,7 @@ impl Apply<'_> {
         }
     }
 
-    /// See [`TokenRejection::requester`].
+    /// See [`crate::TokenRejection::requester`].
     pub fn record_rejection(&mut self, va: VirtualAccountId, token: TokenId, requester: &str, reason: Reason) {
         if !self.state.has_denial_records() {
             return;

@@ -1,4 +1,4 @@
-//! Writes the demand log, from which `../workload.rs` replays the requests of a pool.
+//! Writes the demand log, from which `workload` replays the requests of a pool.
 
 use crate::allocation::differences;
 use crate::basics::{LicenseId, PoolKey};

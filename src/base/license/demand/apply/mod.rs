@@ -1,4 +1,4 @@
-//! Records unmet demand, and what the vendor learns of it (see `../demand.rs`).
+//! Records unmet demand, and what the vendor learns of it.
 
 mod denials;
 mod log;

@@ -1,4 +1,4 @@
-//! Takes licenses away whose grace is over, or which the version of a product may not use (see `../paid.rs`).
+//! Takes licenses away whose grace is over, or which the version of a product may not use.
 
 use crate::basics::{Cause, Denial, InstanceId, LicenseId, MARKS_PER_APPLY, Millis, RefusedLicense};
 use crate::products::{Instance, LastAnswer, LastRequest};

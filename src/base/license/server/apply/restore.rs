@@ -13,8 +13,8 @@ impl State {
     /// virtual address, no sessions. Its ids, batch numbers and terms are higher than any of the original since the
     /// backup.
     ///
-    /// `mark` is a random number from 1 to [`MAX_RESTORE_MARK`]. It distinguishes two servers that were restored from
-    /// the same backup. `member` is the restoring node.
+    /// `mark` is a random number from 1 to [`crate::MAX_RESTORE_MARK`]. It distinguishes two servers that were restored
+    /// from the same backup. `member` is the restoring node.
     #[must_use]
     pub fn restored(mut self, at: Millis, mark: u64, member: Member) -> Self {
         let now = self.meta.now.max(at);
