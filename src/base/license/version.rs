@@ -81,6 +81,11 @@ impl State {
         self.data_version() >= 9
     }
 
+    /// Whether all nodes let a renewal follow its own series, also after an order that has bridged the gap.
+    pub(crate) fn has_bridges(&self) -> bool {
+        self.data_version() >= 10
+    }
+
     /// Whether all nodes support secrets of [`crate::MAX_LONG_SECRET`] bytes.
     #[must_use]
     pub fn has_long_secrets(&self) -> bool {

@@ -105,6 +105,7 @@ fn effects_are_only_in_the_apply_module_of_a_subject() {
 
 #[test]
 fn only_the_supply_of_a_pool_reads_when_its_terms_end() {
-    let readers = files().into_iter().filter(|file| file.subject != "terms" && file.code().contains("term . end"));
+    let others = files().into_iter().filter(|file| !["terms", "frozen"].contains(&&*file.subject));
+    let readers = others.filter(|file| file.code().contains("term . end"));
     assert_eq!(readers.map(|file| file.path).collect::<Vec<_>>(), ["pools/supply.rs"]);
 }

@@ -61,6 +61,40 @@ fn renewals_follow_a_transfer_whether_they_come_before_or_after_it() {
 }
 
 #[test]
+fn a_late_renewal_follows_its_series_past_an_order_that_bridges_the_gap() {
+    let (year, renewal) = (term(5, 0, 3, 1), term(5, 20, 385, 1));
+    for (bridge, in_overlap) in [(term(5, 3, 20, 2), 5), (term(5, 3, 33, 2), 10)] {
+        for first in [vec![], vec![bridge.clone()], vec![renewal.clone()]] {
+            let mut server = Server::selling(seats(), std::slice::from_ref(&year));
+            server.give_lab(5, None);
+            server.terms(&[vec![year.clone()], first.clone()].concat());
+            server.terms(&[year.clone(), bridge.clone(), renewal.clone()]);
+            assert_eq!([3, 20, 384].map(|on| server.shares(on)), [[0, 5], [0, in_overlap], [0, 5]], "{first:?}");
+        }
+    }
+}
+
+#[test]
+fn a_resumed_subscription_returns_to_its_virtual_account_after_any_time() {
+    let mut server = Server::selling(seats(), &[term(5, 0, 365, 1)]);
+    server.give_lab(5, None);
+    let (suspended, stopgap) = (term(5, 0, 10, 1), term(5, 10, 24, 2));
+    server.terms(&[suspended.clone(), stopgap.clone()]);
+    server.now = day(200).0;
+    server.terms(&[suspended, stopgap, term(5, 200, 365, 1)]);
+    assert_eq!(server.shares(200), [0, 5]);
+}
+
+#[test]
+fn a_transfer_takes_a_bridge_only_if_it_ends_before_the_renewal() {
+    for (last, in_gap) in [(20, [0, 5]), (33, [5, 0])] {
+        let mut server = Server::selling(seats(), &[term(5, 0, 3, 1), term(5, 3, last, 2), term(5, 20, 385, 1)]);
+        server.give_lab(5, None);
+        assert_eq!([3, 20, 40].map(|on| server.shares(on)), [in_gap, [in_gap[0], 5], [0, 5]]);
+    }
+}
+
+#[test]
 fn the_renewal_or_refund_of_one_line_leaves_another_with_the_same_dates_alone() {
     let mut server = Server::selling(seats(), &[term(5, 0, 30, 1), term(5, 0, 30, 2)]);
     server.give_lab(5, None);

@@ -168,22 +168,6 @@ impl Model {
         self.known.iter().filter(|line| line.series == series).map(|line| line.at(time)).sum()
     }
 
-    /// What other orders have begun with in the gap before a renewal. They count as renewals, and have taken the places.
-    fn ordered_in_gap(&self, renewal: &Line) -> u64 {
-        let (own, others): (Vec<&Line>, Vec<&Line>) = self.known.iter().partition(|line| line.series == renewal.series);
-        let ended = own.iter().map(|line| line.end).filter(|end| *end <= renewal.start).max();
-        let Some(gap) = ended.filter(|end| *end < renewal.start).map(|end| end..=renewal.start) else { return 0 };
-        let in_gap = others.iter().filter(|line| line.tag == renewal.tag && gap.contains(&line.start));
-        in_gap.map(|line| line.at(line.start)).sum()
-    }
-
-    /// The same for the last pause of a subscription.
-    fn ordered_in_pause(&self, line: &Line) -> u64 {
-        let Some(&(from, until)) = line.pauses.last() else { return 0 };
-        let in_pause = self.known.iter().filter(|other| other.tag == line.tag && (from..=until).contains(&other.start));
-        in_pause.filter(|other| other.series != line.series).map(|other| other.ordered_at(other.start)).sum()
-    }
-
     /// Licenses that were paid without a break `since` then are where they were, also after a late renewal.
     fn follow_series(&mut self, since: u64) {
         let now = self.now;
@@ -191,13 +175,9 @@ impl Model {
             let after = self.plan.spread(now, |part| part.series == line.series);
             let directed = self.directed.extract_if(.., |(series, at)| *series == line.series && *at <= now).count();
             let Some(before) = self.homes.insert(line.series, after).filter(|_| directed == 0) else { continue };
-            let taken = if line.start + DAY > since { self.ordered_in_gap(&line) } else { 0 };
-            let is_resumed = line.pauses.last().is_some_and(|(_, until)| line.ordered.max(*until) >= since);
-            let taken = taken + if is_resumed { self.ordered_in_pause(&line) } else { 0 };
             let dates = self.known.iter().filter(|other| other.series == line.series).flat_map(Line::dates);
             let times = dates.filter(|at| (since..now).contains(at)).chain([now - DAY, now]);
             let lasting = times.map(|at| self.of_series(line.series, at)).fold(before.iter().sum(), u64::min);
-            let lasting = lasting.saturating_sub(taken);
             let stayed: u64 = before.iter().zip(after).map(|(before, after)| after.min(*before)).sum();
             if stayed < lasting {
                 self.tell(format!("{} #{} was {before:?}, and is {after:?}", line.tag, line.series));

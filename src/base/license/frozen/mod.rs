@@ -10,3 +10,4 @@ pub(crate) mod version_5;
 pub(crate) mod version_6;
 pub(crate) mod version_7;
 pub(crate) mod version_8;
+pub(crate) mod version_9;

@@ -1,10 +1,9 @@
 //! What the records of one data version need to be those of the next.
 
-use super::version_3;
+use super::{version_3, version_9};
 use crate::allocation::{AllocationRule, PoolRules};
 use crate::history::Severity;
 use crate::state::{Apply, Done, Outcome};
-use crate::terms::place_renewals;
 
 impl Apply<'_> {
     pub fn use_data_version(&mut self, version: u64) -> Done {
@@ -48,7 +47,7 @@ impl Apply<'_> {
         for (account, license) in self.state.licenses.values().map(|l| (l.account, l.id)).collect::<Vec<_>>() {
             self.replace_terms(account, license, now, |_, mut held| {
                 let later = held.last_mut().map(|default| default.extract_if(.., |term| term.start > now).collect());
-                place_renewals(held, later.unwrap_or_default())
+                version_9::place_renewals(held, later.unwrap_or_default())
             });
         }
         for account in self.state.accounts.keys().copied().collect::<Vec<_>>() {

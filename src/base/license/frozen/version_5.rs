@@ -1,18 +1,18 @@
 //! The rules that data version 6 has replaced.
 
-use super::version_3;
+use super::{version_3, version_9};
 use crate::allocation::{AllocationRule, MAX_SEAT_RULES, SeatRule, SeatRules};
 use crate::basics::{Reason, Refusal, RefusedLicense, refuse};
 use crate::products::Instance;
 use crate::state::{Apply, State};
-use crate::terms::{Term, place_renewals, recognize_known};
+use crate::terms::{Term, recognize_known};
 
 /// An order that was replayed after a restore of central counts as a new one.
 pub fn share_terms(state: &State, mut held: Vec<Vec<Term>>, mut terms: Vec<Term>) -> Vec<Vec<Term>> {
     if !state.has_orders() {
         return version_3::share_terms(held, terms);
     }
-    place_renewals(recognize_known(&mut held, &mut terms), terms)
+    version_9::place_renewals(recognize_known(&mut held, &mut terms), terms)
 }
 
 /// The event names neither the user nor the rule.

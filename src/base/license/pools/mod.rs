@@ -31,7 +31,7 @@ pub use usage_days::{UsageDay, UsageHistory};
 use crate::alerts::{Alert, AlertKey, AlertKind};
 use crate::basics::{LicenseId, Millis, VirtualAccountId};
 use crate::state::State;
-use crate::terms::{Term, place_renewals, take_terms};
+use crate::terms::{Bridge, Term, place_renewals, take_terms};
 
 impl State {
     pub fn pool(&self, va: VirtualAccountId, license: LicenseId) -> Option<&Pool> {
@@ -67,7 +67,7 @@ impl State {
         let start = start.or_else(|| pool.filter(|pool| pool.purchased_at(now) == 0)?.next_start(now));
         let [moved, left] = take_terms(terms, quantity, start, now)?;
         let (later, left) = left.into_iter().partition(|term| term.start > now);
-        let mut places = place_renewals(vec![moved, left], later).into_iter();
+        let mut places = place_renewals(self, vec![moved, left], later, Bridge::MustFit).into_iter();
         Ok([(); 2].map(|()| places.next().unwrap_or_default()))
     }
 

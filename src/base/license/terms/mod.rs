@@ -1,12 +1,14 @@
 //! What the vendor has sold. A [`License`] has the vendor's [`Policy`], and each [`Term`] is a quantity between two
 //! dates. Central sends all terms of an account at each synchronization, but administrators have divided them among
-//! virtual accounts. `placement.rs` recognizes each term and its renewals, so that they stay where they were put.
+//! virtual accounts. `placement.rs` recognizes each term, so that it stays where it was put, and `renewals.rs` sends
+//! each new term after the one that it continues.
 
 mod apply;
 mod limits;
 mod placement;
 mod policy;
 mod records;
+mod renewals;
 mod versions;
 
 pub use limits::{
@@ -14,11 +16,12 @@ pub use limits::{
     MAX_LABEL, MAX_LABELS, MAX_LICENSES_PER_ACCOUNT, MAX_OPEN_TERMS, MAX_PROOF, MAX_REPORT_DAYS, MAX_TERMS,
     MAX_TOLERATED, MAX_VERSION_NUMBERS, RENEWAL_GAP,
 };
-pub(crate) use placement::{BY_DATES, normal, place_renewals, recognize, recognize_known, share_terms, take_terms};
+pub(crate) use placement::{BY_DATES, normal, recognize, recognize_known, share_terms, take_terms};
 pub use placement::{next_change, quantity_at};
 pub use policy::{Copies, CountedBy, Meter, OverUse, Period, Policy};
 pub use records::{Billing, Entitlement, License, Proofs, Term};
 pub(crate) use records::{check_entitlements, check_proofs};
+pub(crate) use renewals::{Bridge, place_renewals};
 pub use versions::Versions;
 
 use crate::basics::{AccountId, LicenseId};

@@ -1,11 +1,11 @@
-//! What terms add up to, and in which virtual account each one stays when central changes or renews it.
+//! What terms add up to, and in which virtual account each one stays when central changes it.
 
-use super::{Billing, RENEWAL_GAP, Term};
+use super::{Billing, Bridge, Term, place_renewals};
 use crate::basics::Millis;
 use crate::frozen::version_5;
 use crate::state::State;
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 /// What is purchased at a time. Central and servers both count with this.
 #[must_use]
@@ -38,7 +38,7 @@ impl Term {
         (self.start, self.end, self.billing, self.series)
     }
 
-    const fn same_series(&self, other: &Self) -> bool {
+    pub(crate) const fn same_series(&self, other: &Self) -> bool {
         self.series != 0 && self.series == other.series
     }
 
@@ -125,41 +125,7 @@ pub(crate) fn share_terms(state: &State, mut held: Vec<Vec<Term>>, mut terms: Ve
     let known = recognize_known(&mut held, &mut terms);
     let replayed = recognize_replayed(&mut held, &mut terms, state.now());
     let kept = known.into_iter().zip(replayed).map(|(known, replayed)| normal([known, replayed].concat()));
-    place_renewals(kept.collect(), terms)
-}
-
-/// Adds each `new` term to the places with a term that it continues, and the rest to the last place. A term continues
-/// its own series. The first of a series continues any term, because a shop may sell a renewal as a new order.
-pub(crate) fn place_renewals(mut places: Vec<Vec<Term>>, new: Vec<Term>) -> Vec<Vec<Term>> {
-    let (last, new) = (places.len().saturating_sub(1), normal(new));
-    if new.is_empty() {
-        return places;
-    }
-    let placed = places.iter_mut().enumerate().flat_map(|(n, terms)| terms.drain(..).map(move |term| (Some(n), term)));
-    let mut all: Vec<_> = placed.chain(new.into_iter().map(|term| (None, term))).collect();
-    all.sort_by_key(|(_, term)| Reverse(term.start));
-    let starts: BTreeMap<_, _> = all.iter().map(|(_, term)| (term.series, term.start)).collect();
-    let is_first = |term: &Term| term.series == 0 || starts[&term.series] == term.start;
-    let longest = |term: &Term| Reverse(term.end.unwrap_or(Millis(u64::MAX)));
-    all.sort_by_key(|(place, term)| (term.start, is_first(term), place.is_none(), longest(term)));
-    // The terms that nothing has continued yet.
-    let mut open: Vec<(usize, Term)> = Vec::new();
-    for (own, mut term) in all {
-        open.retain(|(_, old)| old.quantity > 0 && old.end.is_some_and(|end| term.start <= end.plus(RENEWAL_GAP)));
-        let continued = |(place, old): &&mut (usize, Term)| {
-            own.is_none_or(|own| own == *place)
-                && old.end <= Some(term.start)
-                && (old.same_series(&term) || is_first(&term))
-        };
-        let mut earlier: Vec<_> = open.iter_mut().filter(continued).collect();
-        earlier.sort_by_key(|(place, old)| (!old.same_series(&term), Reverse(old.end), *place));
-        let mut parts: Vec<_> =
-            earlier.into_iter().map(|(place, old)| (*place, term.take(&mut old.quantity))).collect();
-        parts.push((own.unwrap_or(last), term));
-        parts.iter().for_each(|(place, part)| places[*place].push(part.clone()));
-        open.extend(parts);
-    }
-    places.into_iter().map(normal).collect()
+    place_renewals(state, kept.collect(), terms, Bridge::MayOverlap)
 }
 
 /// Splits `quantity` off the terms that start on the day of `start`, or else off those in force. Returns the part and

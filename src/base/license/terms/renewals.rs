@@ -1,0 +1,112 @@
+//! Which virtual account gets a new term. It is called a place here, and the last place is the default one.
+//!
+//! A term follows its own series. The first term of a series continues any term that has ended without a successor,
+//! because a shop may sell a renewal as a new order. If the ended term is renewed later, that order was a bridge, and
+//! the place has both.
+
+use super::{RENEWAL_GAP, Term, normal};
+use crate::basics::Millis;
+use crate::frozen::version_9;
+use crate::state::State;
+use std::cmp::Reverse;
+
+const NEVER: Millis = Millis(u64::MAX);
+
+/// Whether an order that starts in the gap before a renewal may last beyond the gap.
+#[derive(Clone, Copy)]
+pub(crate) enum Bridge {
+    MayOverlap,
+    /// A transfer must not move more than its quantity on any day.
+    MustFit,
+}
+
+/// Licenses that a place lacks from the end of a term.
+struct Vacancy {
+    place: usize,
+    quantity: u64,
+    from: Millis,
+    /// When a late renewal fills it.
+    until: Millis,
+}
+
+/// A term, and its place if it already has one.
+type Placed = (Option<usize>, Term);
+
+/// Adds each `new` term to the places with a term that it continues, and the rest to the last place.
+pub(crate) fn place_renewals(
+    state: &State,
+    mut places: Vec<Vec<Term>>,
+    new: Vec<Term>,
+    bridge: Bridge,
+) -> Vec<Vec<Term>> {
+    if !state.has_bridges() {
+        return version_9::place_renewals(places, new);
+    }
+    let new = normal(new);
+    if new.is_empty() {
+        return places;
+    }
+    let placed = places.iter_mut().enumerate().flat_map(|(n, terms)| terms.drain(..).map(move |term| (Some(n), term)));
+    let all = placed.chain(new.into_iter().map(|term| (None, term))).collect();
+    let mut vacancies = Vec::new();
+    for series in by_series(all) {
+        place_series(series, &mut places, &mut vacancies, bridge);
+    }
+    places.into_iter().map(normal).collect()
+}
+
+/// Each series in the order of time, and the series in the order of their first terms.
+fn by_series(mut all: Vec<Placed>) -> Vec<Vec<Placed>> {
+    all.sort_by_key(|(place, term)| (term.start, place.is_none(), Reverse(end(term))));
+    let mut series: Vec<Vec<Placed>> = Vec::new();
+    for placed in all {
+        match series.iter_mut().rfind(|terms| terms[0].1.same_series(&placed.1)) {
+            Some(terms) => terms.push(placed),
+            None => series.push(vec![placed]),
+        }
+    }
+    series
+}
+
+/// Places one series. Its first terms fill `vacancies`, and it adds those that it leaves.
+fn place_series(series: Vec<Placed>, places: &mut [Vec<Term>], vacancies: &mut Vec<Vacancy>, bridge: Bridge) {
+    let spans: Vec<_> = series.iter().map(|(_, term)| (term.start, end(term))).collect();
+    let paid_until = |before: Millis| spans.iter().filter(|(start, _)| *start < before).map(|(_, end)| *end).max();
+    let (Some(&(first, _)), Some(last)) = (spans.first(), paid_until(NEVER)) else { return };
+    let needed_until = match bridge {
+        Bridge::MayOverlap => first.plus(1),
+        Bridge::MustFit => last,
+    };
+    vacancies.retain(|vacancy| vacancy.quantity > 0 && first <= vacancy.from.plus(RENEWAL_GAP));
+    let (mut own, mut gaps) = (Vec::new(), Vec::new());
+    for (place, mut term) in series {
+        let (start, before) = (term.start, paid_until(term.start));
+        let fills = |vacancy: &&mut Vacancy| {
+            let is_in_time = match before {
+                None => needed_until <= vacancy.until,
+                // After a pause of the whole series, its length does not matter.
+                Some(paused) => vacancy.from == paused || start <= vacancy.from.plus(RENEWAL_GAP),
+            };
+            vacancy.quantity > 0 && place.is_none_or(|n| n == vacancy.place) && vacancy.from <= start && is_in_time
+        };
+        let open = if before.is_none() { &mut *vacancies } else { &mut own };
+        let mut filled: Vec<_> = open.iter_mut().filter(fills).collect();
+        filled.sort_by_key(|vacancy| (Reverse(vacancy.from), vacancy.place));
+        let mut parts = Vec::new();
+        for vacancy in filled {
+            let part = term.take(&mut vacancy.quantity);
+            gaps.extend(before.map(|_| Vacancy { quantity: part.quantity, until: start, ..*vacancy }));
+            parts.push((vacancy.place, vacancy.until, part));
+        }
+        parts.push((place.unwrap_or(places.len().saturating_sub(1)), NEVER, term));
+        for (place, until, part) in parts {
+            own.extend(part.end.map(|from| Vacancy { place, quantity: part.quantity, from, until }));
+            places[place].push(part);
+        }
+    }
+    vacancies.extend(own.into_iter().chain(gaps));
+}
+
+fn end(term: &Term) -> Millis {
+    term.end.unwrap_or(NEVER)
+}
