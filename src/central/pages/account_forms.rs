@@ -11,7 +11,6 @@ use axum::extract::State;
 use axum::http::Uri;
 use axum::response::Response;
 use axum::{Extension, Router};
-use license::Millis;
 use std::sync::Arc;
 use web::fields::{Entered, Field, Fields, field, merge};
 use web::form::{Form, query};
@@ -136,21 +135,21 @@ async fn move_site(State(app): State<Arc<App>>, Extension(viewer): Extension<Vie
 async fn offline_fields(app: &App, viewer: &Viewer, uri: &Uri) -> Result<[Field; 2], Response> {
     let [smart, va] = names(uri);
     let account = app.read(viewer.operator()?, move |snapshot, _| snapshot.virtual_account(&smart, &va)).await?;
+    let days = field("days", "Offline period").number(*OFFLINE_DAYS.start(), *OFFLINE_DAYS.end(), "days").hint(
+        "How long the server can run without synchronizing. A refund can take just as long to reach the server. Until \
+         you set it, it is 90 days, or the paid term after a response file.",
+    );
     Ok([
-        field("days", "Offline period")
-            .number(*OFFLINE_DAYS.start(), *OFFLINE_DAYS.end(), "days")
-            .value(account.silence() / Millis::DAY)
-            .required()
-            .hint(
-                "How long the server can run without synchronizing. A refund can take just as long to reach the \
-             server.",
-            ),
+        match account.offline_days {
+            Some(set) => days.value(set).required(),
+            None => days,
+        },
         field("permanent", "Sign permanent proofs")
             .kind("checkbox")
             .value(if account.permanent_proof { "yes" } else { "" })
             .hint(
-                "Perpetual licenses then work without central for up to ten years. A delivered proof cannot be \
-             revoked.",
+                "Perpetual licenses then work without central for up to ten years, whatever the offline period. A \
+             delivered proof cannot be revoked.",
             ),
     ])
 }

@@ -1,10 +1,11 @@
 //! What a response says about the licenses of an account: the terms for its server, and the proofs for its products.
 
+use super::{OFFLINE_DAYS, Sender};
 use crate::orders::{Book, ROOM, to_json};
 use crate::refusal::Result;
 use crate::store::Snapshot;
 use documents::{LicenseTerms, TermTerms, WITH_TIME_RULES};
-use license::{AUTHORIZATION_LIFE, MAX_COUNT, MAX_OPEN_TERMS, MAX_TERMS, Millis, Policy, Proofs, Term};
+use license::{AUTHORIZATION_LIFE, Billing, MAX_COUNT, MAX_OPEN_TERMS, MAX_TERMS, Millis, Policy, Proofs, Term};
 use pki::ca;
 use pki::jws::{Header, Jws};
 use serde::Serialize;
@@ -40,55 +41,77 @@ struct Span {
     end: Option<Millis>,
 }
 
+#[derive(Default)]
+pub struct Delivery {
+    pub licenses: Vec<LicenseTerms>,
+    pub proofs: Proofs,
+    /// How long the proofs of a response file last, if the vendor has set no offline period. They set it instead.
+    pub file_days: Option<u64>,
+}
+
 /// The licenses and proofs for the account whose CA has the certificate `ca_cert`.
-pub fn deliver(snapshot: &Snapshot, book: &Book, ca_cert: &[u8], now: Millis) -> Result<(Vec<LicenseTerms>, Proofs)> {
+pub fn deliver(snapshot: &Snapshot, book: &Book, ca_cert: &[u8], sender: &Sender, now: Millis) -> Result<Delivery> {
     let all = book.licenses(now);
+    let covers_paid_terms = sender.by_file && book.account.offline_days.is_none();
+    let claims = |account, most| claims(book, &all, account, (most, covers_paid_terms), now);
     // A CA from `37524fa` names no account, so products would take any proof for a forged one.
     let account = ca::uris(ca_cert)?.into_iter().find(|uri| uri.starts_with(ca::ACCOUNT_URI));
     let open = for_server(&all, 0, 0, now);
     let room = if documents::version_for(&open) < WITH_TIME_RULES { MAX_TERMS } else { MAX_OPEN_TERMS };
     for (ended, spans) in DETAIL {
-        let proofs = account.as_ref().map(|account| prove(snapshot, book, &all, account, spans, now)).transpose()?;
-        let delivered = (for_server(&all, ended, room, now), proofs.unwrap_or_default());
-        if to_json(&delivered).len() <= ROOM {
-            return Ok(delivered);
+        let claims = account.as_deref().map(|account| claims(account, spans)).unwrap_or_default();
+        let (licenses, proofs) = (for_server(&all, ended, room, now), sign_proofs(snapshot, &claims)?);
+        if to_json(&(&licenses, &proofs)).len() <= ROOM {
+            let days = claims.iter().map(|proof| (proof.expires.0 - now.0).div_ceil(Millis::DAY));
+            let file_days = days.max().filter(|_| covers_paid_terms).map(|days| days.min(*OFFLINE_DAYS.end()));
+            return Ok(Delivery { licenses, proofs, file_days });
         }
     }
     // Only terms from before the check of the size can cause this. They must still reach the server.
     tracing::error!(account = book.customer(), "too many licenses and terms: the response has no room for proofs");
-    Ok((open, Proofs::default()))
+    Ok(Delivery { licenses: open, ..Delivery::default() })
 }
 
-fn prove(
-    snapshot: &Snapshot,
+/// What the proof of each license says, with at `most` so many terms.
+fn claims<'a>(
     book: &Book,
-    all: &[LicenseTerms],
-    account: &str,
-    most: usize,
+    all: &'a [LicenseTerms],
+    account: &'a str,
+    (most, covers_paid_terms): (usize, bool),
     now: Millis,
-) -> Result<Proofs> {
-    let keys = snapshot.signing_keys();
-    let (key, chain) = keys.signer();
+) -> Vec<Proof<'a>> {
     let changes = policy_changes(book, all, now);
-    let mut licenses = BTreeMap::new();
-    for LicenseTerms { tag, policy, .. } in all {
+    // How far a term can extend the proof. An air-gapped site must not stop within a time that it has paid for.
+    let reach = |term: &Term| match book.account.permanent_proof {
+        true => PERMANENT,
+        false if covers_paid_terms && term.billing == Billing::Prepaid => OFFLINE_DAYS.end() * Millis::DAY,
+        false => 0,
+    };
+    let proof = |LicenseTerms { tag, policy, .. }: &'a LicenseTerms| {
         let covers = book.with_covers(tag);
         let terms = all.iter().filter(|other| covers.contains(&other.tag.as_str())).flat_map(|other| &other.terms);
         let terms: Vec<_> = terms.map(Term::from).collect();
         let PolicyChanges { next: rules_change, withdrawal } = changes.get(tag.as_str()).copied().unwrap_or_default();
         // An answer from the last day before the next synchronization must be provable to its end.
         let life = book.account.silence() + AUTHORIZATION_LIFE.max(policy.longest_borrow() * Millis::DAY);
-        let mut expires = now.plus(life);
-        if book.account.permanent_proof {
+        let end = |term: &Term| {
             // A proof has one policy, so it must not make a temporary upgrade permanent.
-            let limit = withdrawal.map(|at| at.plus(life)).into_iter().fold(now.plus(PERMANENT), Millis::min);
-            let ends = terms.iter().map(|term| term.end.map_or(limit, |end| end.plus(policy.grace()).min(limit)));
-            expires = ends.fold(expires, Millis::max);
-        }
+            let limits = [term.end.map(|end| end.plus(policy.grace())), withdrawal.map(|at| at.plus(life))];
+            limits.into_iter().flatten().fold(now.plus(reach(term)), Millis::min)
+        };
+        let expires = terms.iter().map(end).fold(now.plus(life), Millis::max);
         let since = Millis(now.0.saturating_sub(policy.grace()));
-        let terms = spans(terms, (since, expires), most);
-        let proof = Proof { account, tag, issued: now, expires, policy, terms, rules_change };
-        licenses.insert(tag.clone(), Jws::sign(key, Header::typ(PROOF_TYP), &to_json(&proof))?.compact());
+        Proof { account, tag, issued: now, expires, policy, terms: spans(terms, (since, expires), most), rules_change }
+    };
+    all.iter().map(proof).collect()
+}
+
+fn sign_proofs(snapshot: &Snapshot, claims: &[Proof<'_>]) -> Result<Proofs> {
+    let keys = snapshot.signing_keys();
+    let (key, chain) = keys.signer();
+    let mut licenses = BTreeMap::new();
+    for proof in claims {
+        licenses.insert(proof.tag.to_owned(), Jws::sign(key, Header::typ(PROOF_TYP), &to_json(proof))?.compact());
     }
     let chain = Header::default().with_chain(chain).x5c.filter(|_| !licenses.is_empty());
     Ok(Proofs { chain: chain.unwrap_or_default(), licenses })

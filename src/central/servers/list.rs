@@ -51,7 +51,7 @@ impl ServerRow {
             last_contact: server.last_contact,
             contested: server.contested(now).map(told),
             closed: None,
-            offline_days: server.offline_days,
+            offline_days: server.offline_period(),
         }
     }
 

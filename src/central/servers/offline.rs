@@ -17,7 +17,8 @@ pub const OFFLINE_DAYS: std::ops::RangeInclusive<u64> = ServerRecord::SILENCE / 
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct OfflineTerms {
-    /// How long its server may go without a synchronization. Proofs last correspondingly longer.
+    /// How long its server may go without a synchronization. Proofs last correspondingly longer. Until it is set,
+    /// a response file lasts for the paid term and its grace period.
     pub days: Option<u64>,
     /// Whether the proofs of its perpetual licenses are permanent.
     pub permanent_proof: Option<bool>,
@@ -39,7 +40,9 @@ pub fn set_offline_terms(
     account.offline_days = terms.days.or(account.offline_days);
     account.permanent_proof = terms.permanent_proof.unwrap_or(account.permanent_proof);
     let proofs = if account.permanent_proof { ", and gets permanent proofs" } else { "" };
-    let summary = format!("{smart}/{va} may stay offline for {} days{proofs}", account.silence() / Millis::DAY);
+    let by_file = if account.offline_days.is_none() { ", or for the paid term after a response file" } else { "" };
+    let summary =
+        format!("{smart}/{va} may stay offline for {} days{by_file}{proofs}", account.silence() / Millis::DAY);
     if terms.days.is_none() && terms.permanent_proof.is_none() {
         return Ok(format!("{summary}."));
     }

@@ -76,7 +76,7 @@ pub fn reconnect(
     require_resumed(snapshot)?;
     inherit(snapshot, &mut account, body, &mut change)?;
 
-    let sender = Sender::new(document, signed.by)?;
+    let sender = Sender::new(document, signed.by, caller)?;
     let binding = Binding { server: body.server.clone(), account: body.account.clone() };
     bind(snapshot, (&account.smart_account, &account.virtual_account), binding, &mut change)?;
     let known = snapshot.get::<ServerRecord>(&ServerRecord::key(&body.server))?;
@@ -86,8 +86,6 @@ pub fn reconnect(
     refuse_dropped(service, Some(&server))?;
     admit_new_account(service, &mut server, (body.life, &body.account, request.digest), true)?;
     server.key = Some(sender.by.key.clone());
-    server.heard(change.now);
-    change.batch.put(&ServerRecord::key(&server.uid), &server);
 
     let message =
         format!("account {} reconnected to {}/{}", account.name, account.smart_account, account.virtual_account);
@@ -95,8 +93,8 @@ pub fn reconnect(
     if caller.is_person() {
         change.audit("answer", &format!("reconnection of account {} of server {}", body.account, body.server));
     }
-    let response =
-        take_sync(snapshot, &request, &sender, super::with_advice(shortfalls, advice), account, &mut change)?;
+    let shortfalls = super::with_advice(shortfalls, advice);
+    let response = take_sync(snapshot, &request, &sender, shortfalls, server, account, &mut change)?;
     service.finish(change)?;
     Ok(response)
 }

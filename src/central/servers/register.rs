@@ -1,7 +1,7 @@
 //! Registers an account of a server. A repeated request receives the same response.
 
 use super::{
-    Sender, account_closed, account_exists, admit_new_account, check_key, check_registration, deliver,
+    Delivery, Sender, account_closed, account_exists, admit_new_account, check_key, check_registration, deliver,
     issue_server_certificate, permit, refuse_dropped, sign, stored,
 };
 use crate::caller::Caller;
@@ -18,6 +18,7 @@ use documents::{
 use license::Millis;
 use pki::ca;
 use pki::jws::Jwk;
+use std::collections::BTreeMap;
 
 pub fn register(service: &Service, document: &Unverified, caller: &Caller) -> Result<Vec<u8>> {
     let snapshot = &service.snapshot()?;
@@ -48,7 +49,7 @@ pub fn register(service: &Service, document: &Unverified, caller: &Caller) -> Re
         digest: request.digest,
     };
     let body = &request.body;
-    let sender = Sender::new(document, signed.by)?;
+    let sender = Sender::new(document, signed.by, caller)?;
     let by = &sender.by;
     let mut server = snapshot.get::<ServerRecord>(&ServerRecord::key(&body.server))?;
     server.iter().try_for_each(|server| check_key(server, by))?;
@@ -105,7 +106,7 @@ fn certify_registration(
     let (certificate, delegate) =
         issue_server_certificate(snapshot, &body.server, sender, body.certificate.as_ref(), change)?;
     let book = book_of(snapshot, virtual_account)?;
-    let (entitlements, proofs) = deliver(snapshot, &book, &chain[0], now)?;
+    let Delivery { licenses: entitlements, proofs, file_days } = deliver(snapshot, &book, &chain[0], sender, now)?;
     let response = RegistrationResponse {
         version: documents::version_for(&entitlements),
         request: request.digest,
@@ -123,14 +124,14 @@ fn certify_registration(
     let owner = Owner::new(
         (smart_account, body.smart_account.clone()),
         (book.account.id, body.virtual_account.clone()),
-        book.account.offline_days,
+        book.account.offline_days.or(file_days),
     );
     let response = documents::text(&WithOwner::new(response, Some(owner)));
     let signed = sign::<RegistrationResponse>(snapshot, &response)?;
     let record = new_account(request, id, &chain, &response, now);
     change.batch.put(&AccountRecord::key(&body.server, &body.account), &record);
     change.batch.put_bytes(&AccountRecord::registration_blob(&body.server, &body.account), signed.clone());
-    server.heard(now);
+    server.answered(&body.account, file_days, now);
     server.offline_days = server.offline_days.max(book.account.offline_days);
     change.batch.put(&ServerRecord::key(&body.server), &server);
     let message = format!("account {} registered for {}/{}", body.account, body.smart_account, body.virtual_account);
@@ -199,6 +200,7 @@ pub fn new_server(uid: &str, life: Life, key: Jwk, now: Millis) -> ServerRecord 
         readopted: None,
         silence_noted: false,
         offline_days: None,
+        file_days: BTreeMap::new(),
     }
 }
 

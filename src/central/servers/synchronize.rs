@@ -2,7 +2,7 @@
 //! response is lost, the repeated request receives the same bytes.
 
 use super::{
-    Sender, Shortfalls, account_closed, account_unknown, admit_keys, admit_life, admit_sequence, check_sync,
+    Delivery, Sender, Shortfalls, account_closed, account_unknown, admit_keys, admit_life, admit_sequence, check_sync,
     count_records, deliver, issue_server_certificate, note_freed_early, note_shortfalls, reconnect, refuse_dropped,
     signer, take_keys, unbind,
 };
@@ -45,26 +45,26 @@ pub fn synchronize(service: &Service, document: &Unverified, caller: &Caller) ->
     admit_life(service, &mut server, request.body.life, &request.body.account, request.digest)?;
     admit_sequence(service, &server, &account, &request)?;
     server.key = Some(by.key.clone());
-    let sender = Sender::new(document, by)?;
+    let sender = Sender::new(document, by, caller)?;
 
     let mut change = service.begin(&caller.actor)?;
     if caller.is_person() {
         let (seq, name) = (request.body.seq, &account.name);
         change.audit("answer", &format!("synchronization {seq} of account {name} of server {}", server.uid));
     }
-    server.heard(change.now);
-    change.batch.put(&ServerRecord::key(&server.uid), &server);
-    let signed = take_sync(snapshot, &request, &sender, super::with_advice(shortfalls, advice), account, &mut change)?;
+    let shortfalls = super::with_advice(shortfalls, advice);
+    let signed = take_sync(snapshot, &request, &sender, shortfalls, server, account, &mut change)?;
     service.finish(change)?;
     Ok(signed)
 }
 
-/// Changes all records of the account for an accepted synchronization, and returns the response.
+/// Changes all records of the account and its server for an accepted synchronization, and returns the response.
 pub fn take_sync(
     snapshot: &Snapshot,
     request: &Verified<SyncRequest>,
     sender: &Sender,
     shortfalls: Shortfalls,
+    mut server: ServerRecord,
     mut account: AccountRecord,
     change: &mut Change,
 ) -> Result<Vec<u8>> {
@@ -73,25 +73,24 @@ pub fn take_sync(
         issue_server_certificate(snapshot, &account.server, sender, body.certificate.as_ref(), change)?;
     let ca_chain = body.keys.as_ref().map(|keys| take_keys(snapshot, &mut account, keys, now)).transpose()?;
     let totals = count_records(snapshot, &account, &body.reports, change)?;
-    let (mut conversions, mut delivered) = Default::default();
+    let (mut conversions, mut delivered) = (Vec::new(), Delivery::default());
     let mut owner = None;
     // The virtual account of a closed account may be gone, or belong to another one.
     if account.closed.is_none() {
         let mut book = load_book(snapshot, &account.smart_account, &account.virtual_account)?;
         let customer = snapshot.smart_account(&account.smart_account)?;
-        owner = Some(Owner::new(
-            (customer.id, customer.name),
-            (book.account.id, book.account.name.clone()),
-            book.account.offline_days,
-        ));
         note_freed_early(snapshot, &account, &book, &body.freed_early, change)?;
         note_shortfalls(snapshot, &book, shortfalls, change)?;
         conversions = convert_old_licenses(snapshot, &mut book, &body.conversions, change)?;
         if !body.closing {
-            delivered = deliver(snapshot, &book, &account.ca_cert.0, now)?;
+            delivered = deliver(snapshot, &book, &account.ca_cert.0, sender, now)?;
         }
+        let offline_days = book.account.offline_days.or(delivered.file_days);
+        owner = Some(Owner::new((customer.id, customer.name), (book.account.id, book.account.name), offline_days));
     }
-    let (entitlements, proofs) = delivered;
+    let Delivery { licenses: entitlements, proofs, file_days } = delivered;
+    server.answered(&account.name, file_days, now);
+    change.batch.put(&ServerRecord::key(&server.uid), &server);
     let response = SyncResponse {
         version: documents::version_for(&entitlements),
         request: request.digest,

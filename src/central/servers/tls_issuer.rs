@@ -3,6 +3,7 @@
 //! Its key is derived from central's keys, which each backup has, and from the server's own key. So central recovers
 //! an issuer that the backup lacks, and only for the server that it was created for.
 
+use crate::caller::Caller;
 use crate::keys::tls_issuer;
 use crate::refusal::{Result, refused};
 use crate::store::{Change, ServerRecord, Snapshot, TlsIssuer, key};
@@ -19,17 +20,19 @@ const SEEDS: &str = "tls-issuer-seed";
 /// What a request says about the server that sends it.
 pub struct Sender {
     pub by: ServerSignature,
+    /// A person has brought the request, so the server may have no way to central.
+    pub by_file: bool,
     /// The certificate of the issuer that its products trust.
     trusted: Option<Der>,
 }
 
 impl Sender {
-    pub fn new(document: &Unverified, by: ServerSignature) -> Result<Self> {
+    pub fn new(document: &Unverified, by: ServerSignature, caller: &Caller) -> Result<Self> {
         let trusted = Recovery::of(document)?.tls_issuer;
         if trusted.as_ref().is_some_and(|der| der.0.len() > MAX_BLOB || ca::certificate_key(&der.0).is_err()) {
             return Err(refused(RefusalReason::Invalid, "the TLS issuer in the request is not a certificate"));
         }
-        Ok(Self { by, trusted })
+        Ok(Self { by, by_file: caller.is_person(), trusted })
     }
 }
 

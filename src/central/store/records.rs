@@ -6,6 +6,7 @@ use license::{Directory, DirectoryEntry, Millis, Totp};
 use pki::jws::Jwk;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// Counters, and the format of the store.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -81,7 +82,8 @@ pub struct VirtualAccount {
     pub name: String,
     pub created: Millis,
     pub bound: Option<Binding>,
-    /// How long its server may go without a synchronization. `None`: [`ServerRecord::SILENCE`].
+    /// How long its server may go without a synchronization. `None`: [`ServerRecord::SILENCE`], or as
+    /// long as the proofs of a response file last.
     #[serde(default)]
     pub offline_days: Option<u64>,
     /// The proofs of its perpetual licenses are permanent.
@@ -191,6 +193,9 @@ pub struct ServerRecord {
     /// The longest [`VirtualAccount::offline_days`] of its accounts.
     #[serde(default)]
     pub offline_days: Option<u64>,
+    /// For each account whose last response was a file: for how many days its proofs last.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub file_days: BTreeMap<String, u64>,
 }
 
 impl ServerRecord {
@@ -219,11 +224,18 @@ impl ServerRecord {
 
     /// How long this server may be silent, in milliseconds.
     pub fn silence(&self) -> u64 {
-        self.offline_days.map_or(Self::SILENCE, |days| days * Millis::DAY)
+        self.offline_period().map_or(Self::SILENCE, |days| days * Millis::DAY)
     }
 
-    /// Records a contact.
-    pub fn heard(&mut self, now: Millis) {
+    /// The same in days, unless it is the default.
+    pub fn offline_period(&self) -> Option<u64> {
+        self.file_days.values().copied().max().max(self.offline_days)
+    }
+
+    /// Records a response to one of its accounts, which replaces the proofs of that account.
+    pub fn answered(&mut self, account: &str, file_days: Option<u64>, now: Millis) {
+        self.file_days.remove(account);
+        self.file_days.extend(file_days.map(|days| (account.to_owned(), days)));
         self.last_contact = now;
         self.silence_noted = false;
     }

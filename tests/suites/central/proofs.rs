@@ -117,6 +117,70 @@ async fn proofs_follow_the_offline_period() {
     assert_eq!(shop.warnings_at(shop.now() + 400 * Millis::DAY), []);
 }
 
+/// An operator answers the server's request file. Returns for how many days the proof of X lasts.
+async fn exchange_files(shop: &Shop) -> Result<u64, String> {
+    let document = String::from_utf8(shop.request_file().await).unwrap();
+    let response = shop.ask(json!({"answer": {"document": document}}))?;
+    let response = response.as_str().unwrap().as_bytes();
+    shop.node.import(response, false, "admin").await.unwrap();
+    let state = shop.ledger.state();
+    let signed = Jws::from_compact(&state.license_by_tag(shop.account, "X").unwrap().proof).unwrap();
+    let proof: Value = serde_json::from_slice(&signed.payload_unverified().unwrap()).unwrap();
+    Ok((proof["expires"].as_u64().unwrap() - shop.ledger.now().0).div_ceil(Millis::DAY))
+}
+
+async fn air_gapped(line: Value) -> Shop {
+    let shop = Shop::new();
+    shop.add("A", json!([line])).unwrap();
+    shop.node.approve_account(shop.account, "admin").await.unwrap_err();
+    shop.service.answer(&shop.request_file().await).unwrap_err();
+    let waiting = shop.service.admin(&operator(), AdminRequest::ListRegistrations).unwrap();
+    approvals(waiting).for_each(|approval| drop(shop.service.admin(&operator(), approval).unwrap()));
+    shop
+}
+
+#[tokio::test]
+async fn a_response_file_lasts_for_the_paid_term_and_its_server_is_accepted_as_long() {
+    for (line, days) in [
+        (json!({"tag": "X", "quantity": 1, "days": 365}), 455),
+        (json!({"tag": "X", "quantity": 1, "days": 30}), 180),
+        (json!({"tag": "X", "quantity": 1}), 3_650),
+        (json!({"tag": "X", "quantity": 1, "days": 365, "billing": "usage"}), 180),
+    ] {
+        let shop = air_gapped(line).await;
+        assert_eq!(exchange_files(&shop).await, Ok(days));
+        let start = shop.now();
+        let status = |day: u64| {
+            shop.advance_to(start + day * Millis::DAY);
+            let overdue = shop.ledger.state().alerts().any(|alert| alert.key.kind == AlertKind::SynchronizationOverdue);
+            (shop.ask(json!({"list-servers": {"closed": false}})).unwrap()[0]["status"].clone(), overdue)
+        };
+        assert_eq!(status(days - 61), (json!("active"), false));
+        assert_eq!(status(days - 1), (json!("active"), true));
+        assert_eq!(status(days).0, "silent");
+    }
+}
+
+#[tokio::test]
+async fn a_server_that_comes_online_has_the_usual_periods_again() {
+    let shop = air_gapped(json!({"tag": "X", "quantity": 1, "days": 730})).await;
+    exchange_files(&shop).await.unwrap();
+    shop.advance_to(shop.now() + 200 * Millis::DAY);
+    assert_eq!(exchange_files(&shop).await, Ok(620));
+    assert_eq!(proof(&shop, &shop.sync().await.proofs, "X")["expires"], shop.now() + 380 * Millis::DAY);
+    shop.advance_to(shop.now() + 290 * Millis::DAY);
+    refuses(exchange_files(&shop).await, "inactive for 90 days");
+}
+
+#[tokio::test]
+async fn the_vendor_can_shorten_the_life_of_a_response_file() {
+    let shop = air_gapped(json!({"tag": "X", "quantity": 1})).await;
+    allow_offline(&shop, json!({"days": 90}));
+    assert_eq!(exchange_files(&shop).await, Ok(180));
+    shop.advance_to(shop.now() + 90 * Millis::DAY);
+    refuses(exchange_files(&shop).await, "inactive for 90 days");
+}
+
 #[tokio::test]
 async fn overdue_alerts_follow_the_offline_period() {
     let shop = Shop::new();

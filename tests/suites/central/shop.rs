@@ -12,7 +12,7 @@ pub struct Shop {
     pub account: AccountId,
     now: Arc<AtomicU64>,
     sealer: Sealer,
-    node: Upstream,
+    pub node: Upstream,
 }
 
 pub fn midnight(day: &str) -> u64 {

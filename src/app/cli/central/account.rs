@@ -98,7 +98,8 @@ enum Verb {
         /// Name of the virtual account.
         #[arg(long, value_name = "NAME")]
         virtual_account: String,
-        /// Maximum time between synchronizations: 90 (initial value) to 3650. The validity of proofs grows accordingly.
+        /// Maximum time between synchronizations: 90 to 3650. The validity of proofs follows it. Initially 90, or the
+        /// paid term after a response file.
         #[arg(long, value_name = "N")]
         days: Option<u64>,
         /// Sign permanent proofs for perpetual licenses. A delivered proof cannot be revoked.
