@@ -45,7 +45,7 @@ struct Span {
 pub struct Delivery {
     pub licenses: Vec<LicenseTerms>,
     pub proofs: Proofs,
-    /// How long the proofs of a response file last, if the vendor has set no offline period. They set it instead.
+    /// The offline period after a response file, if the vendor has set none.
     pub file_days: Option<u64>,
 }
 
@@ -53,7 +53,9 @@ pub struct Delivery {
 pub fn deliver(snapshot: &Snapshot, book: &Book, ca_cert: &[u8], sender: &Sender, now: Millis) -> Result<Delivery> {
     let all = book.licenses(now);
     let covers_paid_terms = sender.by_file && book.account.offline_days.is_none();
-    let claims = |account, most| claims(book, &all, account, (most, covers_paid_terms), now);
+    let changes = policy_changes(book, &all, now);
+    let claims = |account, most| claims(book, (&all, &changes), account, (most, covers_paid_terms), now);
+    let file_days = paid_days(book, (&all, &changes), now).filter(|_| covers_paid_terms);
     // A CA from `37524fa` names no account, so products would take any proof for a forged one.
     let account = ca::uris(ca_cert)?.into_iter().find(|uri| uri.starts_with(ca::ACCOUNT_URI));
     let open = for_server(&all, 0, 0, now);
@@ -62,25 +64,38 @@ pub fn deliver(snapshot: &Snapshot, book: &Book, ca_cert: &[u8], sender: &Sender
         let claims = account.as_deref().map(|account| claims(account, spans)).unwrap_or_default();
         let (licenses, proofs) = (for_server(&all, ended, room, now), sign_proofs(snapshot, &claims)?);
         if to_json(&(&licenses, &proofs)).len() <= ROOM {
-            let days = claims.iter().map(|proof| (proof.expires.0 - now.0).div_ceil(Millis::DAY));
-            let file_days = days.max().filter(|_| covers_paid_terms).map(|days| days.min(*OFFLINE_DAYS.end()));
             return Ok(Delivery { licenses, proofs, file_days });
         }
     }
     // Only terms from before the check of the size can cause this. They must still reach the server.
     tracing::error!(account = book.customer(), "too many licenses and terms: the response has no room for proofs");
-    Ok(Delivery { licenses: open, ..Delivery::default() })
+    Ok(Delivery { licenses: open, proofs: Proofs::default(), file_days })
+}
+
+/// An answer from the last day before the next synchronization must be provable to its end.
+fn normal_life(book: &Book, policy: &Policy) -> u64 {
+    book.account.silence() + AUTHORIZATION_LIFE.max(policy.longest_borrow() * Millis::DAY)
+}
+
+/// For how many days a site without a network is a customer: while a proof lasts, and through the last grace period.
+fn paid_days(book: &Book, (all, changes): Licenses<'_>, now: Millis) -> Option<u64> {
+    let until = |LicenseTerms { tag, policy, terms, .. }: &LicenseTerms| {
+        let grace = changes.get(tag.as_str()).map_or(0, |changes| changes.longest_grace).max(policy.grace());
+        let prepaid = terms.iter().map(Term::from).filter(|term| term.billing == Billing::Prepaid);
+        let ends = prepaid.map(|term| term.end.map_or(now.plus(PERMANENT), |end| end.plus(grace)));
+        ends.fold(now.plus(normal_life(book, policy)), Millis::max)
+    };
+    all.iter().map(until).max().map(|until| (until.0 - now.0).div_ceil(Millis::DAY).min(*OFFLINE_DAYS.end()))
 }
 
 /// What the proof of each license says, with at `most` so many terms.
 fn claims<'a>(
     book: &Book,
-    all: &'a [LicenseTerms],
+    (all, changes): Licenses<'a>,
     account: &'a str,
     (most, covers_paid_terms): (usize, bool),
     now: Millis,
 ) -> Vec<Proof<'a>> {
-    let changes = policy_changes(book, all, now);
     // How far a term can extend the proof. An air-gapped site must not stop within a time that it has paid for.
     let reach = |term: &Term| match book.account.permanent_proof {
         true => PERMANENT,
@@ -91,9 +106,9 @@ fn claims<'a>(
         let covers = book.with_covers(tag);
         let terms = all.iter().filter(|other| covers.contains(&other.tag.as_str())).flat_map(|other| &other.terms);
         let terms: Vec<_> = terms.map(Term::from).collect();
-        let PolicyChanges { next: rules_change, withdrawal } = changes.get(tag.as_str()).copied().unwrap_or_default();
-        // An answer from the last day before the next synchronization must be provable to its end.
-        let life = book.account.silence() + AUTHORIZATION_LIFE.max(policy.longest_borrow() * Millis::DAY);
+        let PolicyChanges { next: rules_change, withdrawal, .. } =
+            changes.get(tag.as_str()).copied().unwrap_or_default();
+        let life = normal_life(book, policy);
         let end = |term: &Term| {
             // A proof has one policy, so it must not make a temporary upgrade permanent.
             let limits = [term.end.map(|end| end.plus(policy.grace())), withdrawal.map(|at| at.plus(life))];
@@ -123,7 +138,11 @@ struct PolicyChanges {
     next: Option<Millis>,
     /// The first change that takes something away.
     withdrawal: Option<Millis>,
+    longest_grace: u64,
 }
+
+/// The licenses of an account, and the changes of their policies by tag.
+type Licenses<'a> = (&'a [LicenseTerms], &'a BTreeMap<&'a str, PolicyChanges>);
 
 fn policy_changes<'a>(book: &Book, all: &'a [LicenseTerms], now: Millis) -> BTreeMap<&'a str, PolicyChanges> {
     let mut changes = BTreeMap::<_, PolicyChanges>::new();
@@ -133,6 +152,7 @@ fn policy_changes<'a>(book: &Book, all: &'a [LicenseTerms], now: Millis) -> BTre
         {
             let change = changes.entry(present.tag.as_str()).or_default();
             change.next.get_or_insert(at);
+            change.longest_grace = change.longest_grace.max(later.policy.grace());
             if later.policy.is_stricter_than(&present.policy) || later.policy.attributes != present.policy.attributes {
                 change.withdrawal.get_or_insert(at);
             }

@@ -40,7 +40,8 @@ pub fn set_offline_terms(
     account.offline_days = terms.days.or(account.offline_days);
     account.permanent_proof = terms.permanent_proof.unwrap_or(account.permanent_proof);
     let proofs = if account.permanent_proof { ", and gets permanent proofs" } else { "" };
-    let by_file = if account.offline_days.is_none() { ", or for the paid term after a response file" } else { "" };
+    let by_file =
+        if account.offline_days.is_none() { ", or after its next response file for the paid term" } else { "" };
     let summary =
         format!("{smart}/{va} may stay offline for {} days{by_file}{proofs}", account.silence() / Millis::DAY);
     if terms.days.is_none() && terms.permanent_proof.is_none() {

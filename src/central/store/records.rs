@@ -193,7 +193,7 @@ pub struct ServerRecord {
     /// The longest [`VirtualAccount::offline_days`] of its accounts.
     #[serde(default)]
     pub offline_days: Option<u64>,
-    /// For each account whose last response was a file: for how many days its proofs last.
+    /// For each account whose last response was a file: its offline period in days.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub file_days: BTreeMap<String, u64>,
 }

@@ -162,6 +162,20 @@ async fn a_response_file_lasts_for_the_paid_term_and_its_server_is_accepted_as_l
 }
 
 #[tokio::test]
+async fn the_rules_of_a_short_order_do_not_shorten_the_offline_period() {
+    let short = |policy: Value| json!({"tag": "X", "quantity": 1, "days": 14, "policy": policy});
+    let converted = air_gapped(short(json!({"grace_days": 0}))).await;
+    converted.act("renew", "A", json!({"reference": "B", "days": 351})).unwrap();
+    let upgraded = air_gapped(json!({"tag": "X", "quantity": 1, "days": 365})).await;
+    upgraded.add("B", json!([short(json!({"attributes": {"edition": "pro"}}))])).unwrap();
+    for (shop, proven) in [(converted, 365), (upgraded, 194)] {
+        assert_eq!(exchange_files(&shop).await, Ok(proven));
+        shop.advance_to(shop.now() + 454 * Millis::DAY);
+        exchange_files(&shop).await.unwrap();
+    }
+}
+
+#[tokio::test]
 async fn a_server_that_comes_online_has_the_usual_periods_again() {
     let shop = air_gapped(json!({"tag": "X", "quantity": 1, "days": 730})).await;
     exchange_files(&shop).await.unwrap();
