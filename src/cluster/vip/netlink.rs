@@ -25,6 +25,8 @@ pub struct Netlink {
     kernel: Rtnetlink,
     bound: Option<Segment>,
     held: Vec<IpAddr>,
+    /// When an announcement was last urgent.
+    urged: Option<Instant>,
     reinforced: Option<Instant>,
     findings: Vec<Finding>,
 }
@@ -37,7 +39,16 @@ impl Netlink {
     /// When the kernel cannot be reached.
     pub fn new(interface: Option<String>, own: Vec<IpAddr>) -> io::Result<Self> {
         let kernel = Rtnetlink::open()?;
-        Ok(Self { interface, own, kernel, bound: None, held: Vec::new(), reinforced: None, findings: Vec::new() })
+        Ok(Self {
+            interface,
+            own,
+            kernel,
+            bound: None,
+            held: Vec::new(),
+            urged: None,
+            reinforced: None,
+            findings: Vec::new(),
+        })
     }
 
     /// The present interface. An error if it does not exist or is down.
@@ -80,7 +91,7 @@ fn change(error: io::Error, what: &str, address: IpAddr) -> io::Error {
 impl Driver for Netlink {
     fn raise(&mut self, addresses: &[IpAddr], _: &dyn Fn() -> bool) -> io::Result<()> {
         self.held = addresses.to_vec();
-        self.reinforced = None;
+        (self.urged, self.reinforced) = (None, None);
         let raised = addresses.iter().try_for_each(|address| self.put(*address));
         if raised.is_err() {
             self.lower(addresses)?;
@@ -106,14 +117,19 @@ impl Driver for Netlink {
     }
 
     fn announce(&mut self, addresses: &[IpAddr]) -> io::Result<()> {
-        let is_due = self.reinforced.is_none_or(|at| at.elapsed() >= REINFORCE_EVERY);
-        let urgency = if is_due { Urgency::Urgent } else { Urgency::Routine };
+        let [is_urgent, is_due] =
+            [self.urged, self.reinforced].map(|last| last.is_none_or(|at| at.elapsed() >= REINFORCE_EVERY));
+        let urgency = if is_urgent { Urgency::Urgent } else { Urgency::Routine };
         let segment = self.bound()?;
         addresses.iter().try_for_each(|address| segment.announce(*address, urgency))?;
+        if is_urgent {
+            self.urged = Some(Instant::now());
+        }
         if !is_due {
             return Ok(());
         }
         // The answers to the probes become findings.
+        let segment = self.bound()?;
         let sent: Vec<bool> = addresses.iter().map(|address| segment.reinforce(*address)).collect::<io::Result<_>>()?;
         if sent.into_iter().all(|was_sent| was_sent) {
             self.reinforced = Some(Instant::now());
