@@ -36,8 +36,9 @@ fn with_own_ballot(pinned: &Facts) -> Facts {
 fn breaks(pinned: &Facts, today: &Facts) -> Vec<String> {
     let pinned = with_own_ballot(pinned);
     // Callers cannot name the judge's `Facts`, so they have no literal of it that a new field would break.
-    let harmless =
-        |line: &str| WIDENED.iter().any(|start| line.starts_with(start)) || line == "new: _::Facts needs left_behind";
+    // The trait `Ring` was private in every release.
+    let is_unnamed = |line: &str| line == "new: _::Facts needs left_behind" || line.ends_with(": is Ring");
+    let harmless = |line: &str| WIDENED.iter().any(|start| line.starts_with(start)) || is_unnamed(line);
     broken(&pinned, today).into_iter().filter(|line| !harmless(line)).collect()
 }
 

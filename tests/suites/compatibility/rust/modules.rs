@@ -75,6 +75,10 @@ impl Workspace {
                     let name = call.mac.tokens.into_iter().last().unwrap().to_string();
                     module.bindings.push(Binding { name, public: true, import: None });
                 }
+                Item::Macro(call) if call.mac.path.is_ident("records") => {
+                    let binding = |name: &str| Binding { name: name.into(), public: true, import: None };
+                    module.bindings.extend(["State", "RecordKey", "Record"].map(binding));
+                }
                 item => module.items.push(item),
             }
         }
