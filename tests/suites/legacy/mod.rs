@@ -29,7 +29,7 @@ fn a_single_server_converts_when_it_starts_with_all_that_is_only_in_its_log() {
     let kept = node.json("ha set-aside list");
     assert!(kept[1]["why"].as_str().unwrap().contains("37524fa"), "{kept}");
     let mut now = site.files(&format!("single/set-aside/{}", kept[1]["name"].as_str().unwrap()));
-    now.remove("why.txt");
+    now.retain(|name, _| name != "why.txt" && name != "label.json");
     now.insert("notes.txt".into(), site.files("single")["notes.txt"]);
     assert_eq!(now, before, "the old data is set aside as it was");
 
@@ -50,9 +50,11 @@ fn a_crash_at_any_step_of_the_conversion_loses_nothing() {
     let back = format!("mkdir set-aside/upgrade.restoring; mv {new} set-aside/upgrade.restoring");
     for step in [
         format!(
-            "mkdir -p set-aside/upgrade.copying set-aside/image.copying/half; mv {new} set-aside/upgrade.copying; rm {old}/why.txt; mv {old}/* .; rmdir {old}"
+            "mkdir -p set-aside/upgrade.copying set-aside/image.copying/half; mv {new} set-aside/upgrade.copying; rm {old}/why.txt {old}/label.json; mv {old}/* .; rmdir {old}"
         ),
-        format!("{back}; rm {old}/why.txt; mv {old}/node.json {old}/raft .; mv {old} {old}.unfinished"),
+        format!(
+            "{back}; rm {old}/why.txt {old}/label.json; mv {old}/node.json {old}/raft .; mv {old} {old}.unfinished"
+        ),
         back.clone(),
         "mkdir set-aside/upgrade.returning; mv raft sealing.key set-aside/upgrade.returning".to_owned(),
     ] {
@@ -66,7 +68,10 @@ fn a_crash_at_any_step_of_the_conversion_loses_nothing() {
         let kept = node.json("ha set-aside list");
         assert_eq!(kept.as_array().unwrap().len(), 2, "{step}: {kept}");
         let kept = site.files(&format!("single/set-aside/{}", kept[1]["name"].as_str().unwrap()));
-        assert_eq!(kept, done.files(&format!("single/{old}")), "{step}");
+        let mut both = [kept, done.files(&format!("single/{old}"))];
+        // The label has the name of its folder.
+        assert!(both.iter_mut().all(|files| files.remove("label.json").is_some()), "{step}");
+        assert_eq!(both[0], both[1], "{step}");
     }
 }
 
