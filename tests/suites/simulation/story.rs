@@ -255,6 +255,10 @@ impl<'a> Stage<'a> {
     async fn command(&self, node: &Node, verb: &str, line: &str) -> Result<()> {
         let mut parts = line.split(" => ");
         let arguments = format!("--socket {node}.sock {}", parts.next().unwrap_or_default());
+        if verb == "$" && arguments.contains("--accept-data-loss") {
+            // The server then does not know who holds seats (docs/licenses.md). All writes must still be there.
+            self.world.history.accept_data_loss(self.world.history.durable());
+        }
         let mut printed = String::new();
         let mut is_as_expected = async || {
             let output = output(&arguments).await?;
