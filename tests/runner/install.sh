@@ -115,6 +115,16 @@ python_tool() {
     "$folder/bin/$1" "${@:3}"
 }
 
+# python_libraries REQUIREMENTS: installs the packages of this file, and prints the directory of their environment.
+python_libraries() {
+    local directory=$tools/python-libraries
+    if ! cmp -s "$1" "$directory/installed"; then
+        python3 -m venv "$directory" && "$directory/bin/pip" install --quiet -r "$1" >&2 || return
+        cp "$1" "$directory/installed"
+    fi
+    echo "$directory"
+}
+
 # node_tool PROGRAM PACKAGES ARGUMENTS...: installs and runs it. PACKAGES are words of the form NAME@VERSION.
 node_tool() {
     local folder=$tools/${2//[@\/ ]/-} packages

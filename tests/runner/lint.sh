@@ -29,6 +29,14 @@ ruff() {
         python_tool ruff 0.14.10 format --quiet --diff "${options[@]}" "$@"
 }
 
+# The billing example is checked against the version of Stripe's library that it pins.
+mypy() {
+    local libraries
+    libraries=$(python_libraries deploy/billing/requirements.txt) ||
+        cannot_run "the libraries of the billing example could not be installed" || return
+    python_tool mypy 1.18.2 --strict --cache-dir target/mypy --python-executable "$libraries/bin/python" "$@"
+}
+
 workflows() {
     go_tool actionlint 1.7.12 github.com/rhysd/actionlint/cmd/actionlint && actionlint
 }
@@ -43,7 +51,7 @@ lint() {
     python=$(files_of 'py|pyi' 'python3?') javascript=$(files_of 'js|cjs|mjs' node)
     on shellcheck "$(files_of 'sh|bash' 'sh|bash')" shell_scripts
     on ruff "$python" ruff
-    on mypy "$(grep -v ^tests/ <<<"$python")" python_tool mypy 1.18.2 --strict --cache-dir target/mypy
+    on mypy "$(grep -v ^tests/ <<<"$python")" mypy
     on eslint "$javascript" node_tool eslint "eslint@9.39.1 globals@16.5.0" --config tests/runner/eslint.config.cjs
     on tsc "$(grep -v ^tests/ <<<"$javascript")" node_tool tsc typescript@5.9.3 --allowJs --checkJs --noEmit --strict \
         --target es2022

@@ -31,6 +31,7 @@ mod rollover;
 mod schedules;
 mod shop;
 mod silence;
+mod stripe;
 mod subscriptions;
 mod substitution;
 mod sync_times;
