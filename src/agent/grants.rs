@@ -6,6 +6,8 @@ use crate::proof::Proof;
 use crate::record::Record;
 use std::collections::BTreeMap;
 
+const EXPIRED: &str = "Expired";
+
 pub(super) struct Grant<'a> {
     pub license: &'a LicenseAnswer<'static>,
     /// The count, or the status that says why there is none. Leases and borrowing are not considered.
@@ -20,6 +22,13 @@ pub(super) struct Grant<'a> {
     pub overdue: bool,
     /// While the license is in a grace period after which its count is 0: the end of that period.
     pub grace_ends: Option<u64>,
+}
+
+impl Grant<'_> {
+    /// Whether the terms and their grace periods are over.
+    pub(super) fn has_expired(&self) -> bool {
+        self.count == Err(EXPIRED)
+    }
 }
 
 /// `None` is never.
@@ -48,7 +57,7 @@ impl Record {
         let time = self.time.at(now).max(own).max(proof.map_or(0, |proof| proof.issued));
         let mut grant = Grant {
             license,
-            count: if license.valid_until.is_some_and(|end| end <= time) { Err("Expired") } else { Ok(license.count) },
+            count: if license.valid_until.is_some_and(|end| end <= time) { Err(EXPIRED) } else { Ok(license.count) },
             unpaid: false,
             attributes: &license.attributes,
             paid_until: license.paid_until,
@@ -64,8 +73,10 @@ impl Record {
         }
         // Overage is not paid for either, but ends with a term that still runs.
         let grace = proof.map_or(u64::MAX, |proof| proof.policy.grace());
-        let follows_term =
-            |end: &u64| grant.paid_until.is_some_and(|paid| paid <= time && end.saturating_sub(paid) <= grace);
+        let follows_term = |end: &u64| {
+            grant.paid_until.is_some_and(|paid| paid <= time && end.saturating_sub(paid) <= grace)
+                && !proof.is_some_and(|proof| proof.is_stop_of_running_term(*end, time))
+        };
         grant.grace_ends = grant.valid_until.filter(|_| grant.count.is_ok()).filter(follows_term);
         grant.valid_until = earlier(grant.valid_until, proof.filter(|_| self.require_proof).map(|proof| proof.expires));
         grant
@@ -77,7 +88,7 @@ impl Record {
             _ if !proof.policy.allows(version.as_deref().unwrap_or_default(), release_date.as_deref()) => {
                 Err("Version Not Allowed")
             }
-            0 => Err("Expired"),
+            0 => Err(EXPIRED),
             most => grant.count.map(|count| count.min(most)),
         };
         grant.unpaid = grant.count.is_ok_and(|count| count > proof.quantity(time));
@@ -85,7 +96,7 @@ impl Record {
         let paid_until = proof.paid_until(time);
         grant.paid_until = earlier(grant.paid_until, paid_until);
         if self.enforces || proof.policy.ends() {
-            let end = paid_until.map(|end| end.saturating_add(proof.policy.grace()));
+            let end = paid_until.and_then(|end| proof.stop_after(end));
             grant.valid_until = earlier(grant.valid_until, end);
         } else {
             grant.enforce_from = proof.enforce_from(time);

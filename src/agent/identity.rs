@@ -71,12 +71,18 @@ impl Record {
         non_empty(if self.host_is_default { machine.or(stored) } else { stored.or(machine) }).cloned()
     }
 
-    /// The `host` of a request for licenses. A job cannot move, and its `host_name` may be the name of the job.
+    /// The `host` of a request for licenses. An empty one makes the server forget the names that it has.
     pub(super) fn current_host(&self) -> Option<String> {
-        if self.job.is_some() || self.local.host.is_none() {
+        // A job cannot move, and its `host_name` may be the name of the job.
+        if self.job.is_some() {
             return None;
         }
-        self.host_name()
+        let has_opted_out = self.private || self.local.host.as_deref() == Some("");
+        match self.host_name() {
+            Some(name) if self.local.host.is_some() => Some(name),
+            None if has_opted_out && !self.never_had_host => Some(String::new()),
+            _ => None,
+        }
     }
 }
 

@@ -8,6 +8,7 @@
 //! `storage.rs` says what goes on when saving fails.
 
 mod calls;
+mod cause;
 mod claims;
 mod connection;
 mod error;
@@ -41,6 +42,7 @@ mod storage;
 mod time;
 mod trust;
 
+pub use cause::DenialCause;
 #[doc(hidden)]
 pub use claims::Claim;
 pub use connection::ConnectionString;

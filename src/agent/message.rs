@@ -361,13 +361,13 @@ pub struct RefusedLicense {
     /// How many more the product can have; with `not-enough-licenses`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub free: Option<u64>,
-    /// Why too few are free, with `not-enough-licenses`: `expired` or `other`. Later releases add values.
+    /// Why too few are free. [`Self::denial_cause`] reads it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cause: Option<String>,
 }
 
 impl RefusedLicense {
-    /// Whether the licenses are no longer paid for, so that waiting does not help.
+    /// Whether the term has ended or was cancelled. Unlike [`Self::denial_cause`], this also works with older servers.
     #[must_use]
     pub fn is_expired(&self) -> bool {
         match &self.cause {

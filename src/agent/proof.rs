@@ -13,6 +13,8 @@ use std::collections::BTreeMap;
 
 /// The grace of a policy that names none.
 const GRACE_DAYS: u64 = 90;
+/// With the value `required`, a product without a release date fails the maintenance check.
+const RELEASE_DATE_ATTRIBUTE: &str = "licraft.release-date";
 
 /// Genuine proofs, by tag.
 pub(super) type Genuine = BTreeMap<String, Proof>;
@@ -49,6 +51,20 @@ struct Term {
     quantity: u64,
     start: u64,
     end: Option<u64>,
+    /// Shortens the grace period of this term. It equals `end` if the end is final.
+    grace_until: Option<u64>,
+}
+
+impl Term {
+    fn has_ended_by(&self, at: u64) -> bool {
+        self.end.is_some_and(|end| end <= at)
+    }
+}
+
+/// The total quantity of those `terms` that are in force.
+fn quantity_of<'a>(terms: impl Iterator<Item = &'a Term>, at: u64) -> u64 {
+    let in_force = terms.filter(|term| term.start <= at && !term.has_ended_by(at));
+    in_force.fold(0, |sum, term| sum.saturating_add(term.quantity))
 }
 
 impl Proofs {
@@ -105,7 +121,11 @@ impl Policy {
     }
 
     pub(super) fn allows(&self, version: &str, release_date: Option<&str>) -> bool {
-        let maintained = release_date.zip(self.maintenance_until.as_deref()).is_none_or(|(date, last)| date <= last);
+        let maintained = match (self.maintenance_until.as_deref(), release_date) {
+            (None, _) => true,
+            (Some(last), Some(date)) => date <= last,
+            (Some(_), None) => self.attributes.get(RELEASE_DATE_ATTRIBUTE).is_none_or(|value| value != "required"),
+        };
         maintained && self.versions.as_ref().is_none_or(|range| range.contains(version))
     }
 }
@@ -127,16 +147,31 @@ impl Proof {
         self.terms.iter().filter(|term| term.quantity > 0 && term.end.is_none_or(|end| term.start < end))
     }
 
+    /// The end of the grace period of `term`.
+    fn stop(&self, term: &Term) -> u64 {
+        let Some(end) = term.end else { return u64::MAX };
+        term.grace_until.unwrap_or(u64::MAX).clamp(end, end.saturating_add(self.policy.grace()))
+    }
+
+    /// The latest stop of the terms that have ended by `end`.
+    pub(super) fn stop_after(&self, end: u64) -> Option<u64> {
+        self.terms().filter(|term| term.has_ended_by(end)).map(|term| self.stop(term)).max()
+    }
+
+    /// Whether `stop` is that of a term that has not ended yet.
+    pub(super) fn is_stop_of_running_term(&self, stop: u64, at: u64) -> bool {
+        self.terms().any(|term| !term.has_ended_by(at) && self.stop(term) == stop)
+    }
+
     pub(super) fn quantity(&self, at: u64) -> u64 {
-        let in_force = self.terms().filter(|term| term.start <= at && term.end.is_none_or(|end| at < end));
-        in_force.fold(0, |sum, term| sum.saturating_add(term.quantity))
+        quantity_of(self.terms(), at)
     }
 
     /// The highest count that one product may have. If it `enforces` its term, that is 0 after the grace.
     pub(super) fn most(&self, at: u64, enforces: bool) -> u64 {
-        let from = at.saturating_sub(self.policy.grace());
-        let rises = self.terms().map(|term| term.start).filter(|start| (from..=at).contains(start));
-        let peak = rises.map(|start| self.quantity(start)).fold(self.quantity(from), u64::max);
+        let usable = || self.terms().filter(|term| term.start <= at && at < self.stop(term));
+        // The quantity rises only where a term starts.
+        let peak = usable().map(|term| quantity_of(usable(), term.start)).max().unwrap_or(0);
         match self.policy.tolerance() {
             Some(percent) => peak.saturating_add(peak.saturating_mul(percent) / 100),
             None if peak == 0 && (enforces || self.policy.ends()) => 0,
@@ -155,7 +190,6 @@ impl Proof {
 
     /// The end of the grace, if all terms have ended.
     pub(super) fn enforce_from(&self, at: u64) -> Option<u64> {
-        let last = self.terms().map(|term| term.end.unwrap_or(u64::MAX)).max()?;
-        (last <= at).then(|| last.saturating_add(self.policy.grace()))
+        if self.terms().all(|term| term.has_ended_by(at)) { self.stop_after(at) } else { None }
     }
 }

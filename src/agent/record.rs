@@ -191,6 +191,9 @@ pub(super) struct Record {
     /// The product's host name is that of the machine on which it has registered, and not a setting.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub host_is_default: bool,
+    /// No process has had a host name to send, so the server has none to forget. Older agents have not recorded this.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub never_had_host: bool,
     #[serde(skip)]
     pub local: crate::LocalIdentity,
     #[serde(default)]
@@ -225,7 +228,7 @@ pub(super) struct Record {
 
 impl Record {
     pub(super) fn new(key: Key, now: Now) -> Self {
-        Self { format: FORMAT, key: Some(key), started: now.wall, ..Self::default() }
+        Self { format: FORMAT, key: Some(key), started: now.wall, never_had_host: true, ..Self::default() }
     }
 
     pub(super) fn read(state: &[u8]) -> Result<Self, AgentError> {
@@ -297,6 +300,7 @@ impl Record {
         let kept_date = self.release_date.take().filter(|_| setup.product.is_none());
         self.local = setup.local;
         self.merge(setup.settings, setup.product)?;
+        self.never_had_host &= self.host_name().is_none();
         self.require_proof = setup.require_proof;
         self.enforces = setup.enforce == Some(true);
         self.job = setup.ephemeral.then(String::new);

@@ -1,10 +1,10 @@
 //! The licensing status that a product shows to its user.
 
 use super::record::Record;
-use crate::Now;
 use crate::grants::Grant;
 use crate::message::{AuthorizationStatus, ComplianceStatus, GRACE, RefusedLicense};
 use crate::time::DAY;
+use crate::{DenialCause, Now};
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -119,6 +119,12 @@ impl Status {
         Some(self.license(tag)?.attributes.get(name)?)
     }
 
+    /// The cause with which the server has denied a license.
+    #[must_use]
+    pub fn denial_cause(&self, tag: &str) -> Option<DenialCause> {
+        self.refused.iter().find(|denial| denial.tag == tag)?.denial_cause()
+    }
+
     fn license(&self, tag: &str) -> Option<&LicenseLine> {
         self.licenses.iter().find(|license| license.tag == tag && license.count > 0)
     }
@@ -164,7 +170,7 @@ impl Status {
                 .iter()
                 .map(|grant| LicenseLine::of(grant, record.lease_left(grant.license, clocks), limit, now))
                 .collect(),
-            refused: authorization.map(|a| a.refused.clone()).unwrap_or_default(),
+            refused: authorization.iter().flat_map(|a| &a.refused).map(RefusedLicense::with_known_cause).collect(),
             next_contact: authorization.map(|a| date(a.next_contact)),
             expires: authorization.map(|a| date(a.expires)),
             grace_until: authorization.map(|a| date(a.expires.saturating_add(GRACE))),

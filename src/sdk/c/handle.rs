@@ -1,9 +1,9 @@
 //! What is behind a handle, and the conversions between C and Rust.
 
 use crate::licraft_result::{self, *};
-use crate::{LICRAFT_BY_FILE, LICRAFT_NEW_KEY, licraft_action, licraft_clock, licraft_now};
+use crate::{LICRAFT_BY_FILE, LICRAFT_NEW_KEY, licraft_action, licraft_cause, licraft_clock, licraft_now};
 use agent::{Action, AgentError, Call, Core, Event, Now, Status};
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::ffi::{CStr, CString, c_char, c_void};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -13,6 +13,7 @@ type Result<T> = std::result::Result<T, AgentError>;
 thread_local! {
     /// The code and the text.
     pub static ERROR: RefCell<[CString; 2]> = RefCell::default();
+    pub static ERROR_CAUSE: Cell<licraft_cause> = const { Cell::new(licraft_cause::LICRAFT_CAUSE_NONE) };
 }
 
 pub struct Clock(pub licraft_clock, pub *mut c_void);
@@ -158,13 +159,14 @@ impl licraft_agent {
 
 /// Keeps the error for this thread, and lets no panic into C.
 pub fn guarded<T>(failed: T, work: impl FnOnce() -> Result<T>) -> T {
-    let error = match catch_unwind(AssertUnwindSafe(work)) {
+    let (error, cause) = match catch_unwind(AssertUnwindSafe(work)) {
         Ok(Ok(value)) => return value,
-        Ok(Err(error)) => [error.code(), &error.to_string()].map(c_string),
-        Err(_) => ["internal", "a bug in the agent; close it and open it again"].map(c_string),
+        Ok(Err(error)) => ([error.code(), &error.to_string()].map(c_string), error.denial_cause()),
+        Err(_) => (["internal", "a bug in the agent; close it and open it again"].map(c_string), None),
     };
     // In a handler of atexit, the variables of the thread can be gone. The result still shows the failure.
     _ = ERROR.try_with(|last| last.replace(error));
+    ERROR_CAUSE.set(cause.into());
     failed
 }
 

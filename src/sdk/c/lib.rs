@@ -8,9 +8,9 @@
 mod checkout;
 mod handle;
 
-use agent::{AgentError, Call, Event, Failure, LicenseCount, Setup};
+use agent::{AgentError, Call, DenialCause, Event, Failure, LicenseCount, Setup};
 pub use handle::licraft_agent;
-use handle::{Clock, ERROR, Engine, call, copy, guarded, list, look, reason, step, strings, text};
+use handle::{Clock, ERROR, ERROR_CAUSE, Engine, call, copy, guarded, list, look, reason, step, strings, text};
 use std::ffi::{c_char, c_void};
 use std::ptr::{null, null_mut};
 
@@ -40,6 +40,36 @@ pub enum licraft_result {
     LICRAFT_SEND = 3,
     /// Wait for `ms`. Then: licraft_waited.
     LICRAFT_WAIT = 4,
+}
+
+/// Why a product gets too few licenses. Later versions can add values: treat those as LICRAFT_CAUSE_OTHER.
+#[repr(i32)]
+#[derive(Clone, Copy)]
+pub enum licraft_cause {
+    /// There is no denial, its code says it all, or the server is older than release 0.6.0.
+    LICRAFT_CAUSE_NONE = 0,
+    LICRAFT_CAUSE_OTHER = 1,
+    /// The term has ended or was cancelled.
+    LICRAFT_CAUSE_EXPIRED = 2,
+    /// The vendor has suspended the license.
+    LICRAFT_CAUSE_SUSPENDED = 3,
+    /// The account never had a term of the license.
+    LICRAFT_CAUSE_NOT_PURCHASED = 4,
+    /// The license is purchased, but all are in use, reserved, held back or awaited.
+    LICRAFT_CAUSE_BUSY = 5,
+}
+
+impl From<Option<DenialCause>> for licraft_cause {
+    fn from(cause: Option<DenialCause>) -> Self {
+        match cause {
+            None => Self::LICRAFT_CAUSE_NONE,
+            Some(DenialCause::Expired) => Self::LICRAFT_CAUSE_EXPIRED,
+            Some(DenialCause::Suspended) => Self::LICRAFT_CAUSE_SUSPENDED,
+            Some(DenialCause::NotPurchased) => Self::LICRAFT_CAUSE_NOT_PURCHASED,
+            Some(DenialCause::Busy) => Self::LICRAFT_CAUSE_BUSY,
+            Some(_) => Self::LICRAFT_CAUSE_OTHER,
+        }
+    }
 }
 
 /// The details of a result. Later versions can add members at the end.
@@ -132,6 +162,12 @@ pub extern "C" fn licraft_error_code() -> *const c_char {
 #[unsafe(no_mangle)]
 pub extern "C" fn licraft_error_text() -> *const c_char {
     ERROR.try_with(|error| error.borrow()[1].as_ptr()).unwrap_or(c"".as_ptr())
+}
+
+/// The cause of the last error of this thread, if a license was denied.
+#[unsafe(no_mangle)]
+pub extern "C" fn licraft_error_cause() -> licraft_cause {
+    ERROR_CAUSE.get()
 }
 
 unsafe fn counts(licenses: *const licraft_license, length: usize) -> Result<Vec<LicenseCount>, AgentError> {
@@ -278,6 +314,12 @@ pub unsafe extern "C" fn licraft_registered(agent: *const licraft_agent) -> bool
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn licraft_count(agent: *const licraft_agent, tag: *const c_char) -> u64 {
     unsafe { look(agent, 0, |agent| Ok(agent.status().count(text(tag)?))) }
+}
+
+/// The cause with which the server has denied a license in its last response.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn licraft_denial_cause(agent: *const licraft_agent, tag: *const c_char) -> licraft_cause {
+    unsafe { look(agent, None, |agent| Ok(agent.status().denial_cause(text(tag)?))) }.into()
 }
 
 /// Whether the authorization has expired, or the enforcement date has come.

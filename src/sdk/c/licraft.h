@@ -28,6 +28,32 @@
 // For licraft_failed: the TLS certificate has a wrong name or an unknown issuer. Waiting does not help.
 #define LICRAFT_TLS_MISMATCH 2
 
+// Why a product gets too few licenses. Later versions can add values: treat those as LICRAFT_CAUSE_OTHER.
+enum licraft_cause
+#if defined(__cplusplus) || __STDC_VERSION__ >= 202311L
+  : int32_t
+#endif // defined(__cplusplus) || __STDC_VERSION__ >= 202311L
+ {
+  // There is no denial, its code says it all, or the server is older than release 0.6.0.
+  LICRAFT_CAUSE_NONE = 0,
+  LICRAFT_CAUSE_OTHER = 1,
+  // The term has ended or was cancelled.
+  LICRAFT_CAUSE_EXPIRED = 2,
+  // The vendor has suspended the license.
+  LICRAFT_CAUSE_SUSPENDED = 3,
+  // The account never had a term of the license.
+  LICRAFT_CAUSE_NOT_PURCHASED = 4,
+  // The license is purchased, but all are in use, reserved, held back or awaited.
+  LICRAFT_CAUSE_BUSY = 5,
+};
+#ifndef __cplusplus
+#if __STDC_VERSION__ >= 202311L
+typedef enum licraft_cause licraft_cause;
+#else
+typedef int32_t licraft_cause;
+#endif // __STDC_VERSION__ >= 202311L
+#endif // __cplusplus
+
 // Only an agent from licraft_open_core returns the last three, and licraft_checkout_poll the last one.
 enum licraft_result
 #if defined(__cplusplus) || __STDC_VERSION__ >= 202311L
@@ -114,6 +140,9 @@ const char *licraft_error_code(void);
 // The same as a sentence for people.
 const char *licraft_error_text(void);
 
+// The cause of the last error of this thread, if a license was denied.
+licraft_cause licraft_error_cause(void);
+
 // Registers. A repeat with the same token gives the same instance. "" is the token of the connection string.
 licraft_result licraft_register(const struct licraft_agent *agent, const char *token, uint32_t flags);
 
@@ -172,6 +201,9 @@ bool licraft_registered(const struct licraft_agent *agent);
 
 // How many of a license the product may use now.
 uint64_t licraft_count(const struct licraft_agent *agent, const char *tag);
+
+// The cause with which the server has denied a license in its last response.
+licraft_cause licraft_denial_cause(const struct licraft_agent *agent, const char *tag);
 
 // Whether the authorization has expired, or the enforcement date has come.
 bool licraft_may_restrict(const struct licraft_agent *agent);

@@ -85,6 +85,16 @@ impl Run {
         })
     }
 
+    /// A term of a proof that has begun, and whose grace period ends on day `stop`.
+    pub fn term(&self, quantity: u64, end: i64, stop: i64) -> Value {
+        json!({"quantity": quantity, "start": self.day(-400), "end": self.day(end), "grace_until": self.day(stop)})
+    }
+
+    /// The proof of [`Self::sold`], with these terms.
+    pub fn proof_of(&self, terms: &[Value], policy: &Value) -> Result<Option<Proofs>> {
+        self.proof(&with(self.sold(None, policy), &json!({"terms": terms})))
+    }
+
     pub fn proof(&self, payload: &Value) -> Result<Option<Proofs>> {
         Vendor::new(&self.server.root, &central())?.proves(payload).map(Some)
     }

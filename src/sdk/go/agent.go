@@ -68,17 +68,18 @@ const (
 type Error struct {
 	Code   string // Stable, for programs.
 	Signed bool   // The server has signed this refusal. Otherwise a code of the server is only a hint.
+	Cause  Cause  // Why a license is denied. Empty for other errors.
 
-	cause  error
-	status int
-	number int64
+	wrapped error
+	status  int
+	number  int64
 }
 
-func (e *Error) Error() string { return e.cause.Error() }
-func (e *Error) Unwrap() error { return e.cause }
+func (e *Error) Error() string { return e.wrapped.Error() }
+func (e *Error) Unwrap() error { return e.wrapped }
 
 func fail(code, format string, args ...any) *Error {
-	return &Error{Code: code, cause: fmt.Errorf(format, args...)}
+	return &Error{Code: code, wrapped: fmt.Errorf(format, args...)}
 }
 
 // details returns the Error in err, or an empty one.

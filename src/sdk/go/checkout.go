@@ -36,9 +36,9 @@ type Seat struct {
 // Checkout registers the product if necessary, and gets all of licenses. It waits up to limit for seats and for the
 // server. The product runs as a job if the Config has no Folder, or if the token is for jobs.
 //
-// ctx only cancels this call: the licenses are held until Close. If a license is denied, the Error has the code of the
-// denial, and the other licenses are released. The licenses end after their term and its grace period, unless
-// Config.NoEnforce is set. During the grace period, Config.Log gets the date.
+// ctx only cancels this call: the licenses are held until Close. If a license is denied, the Error has the code and the
+// cause of the denial, and the other licenses are released. The licenses end after their term and its grace period,
+// unless Config.NoEnforce is set. During the grace period, Config.Log gets the date.
 func Checkout(ctx context.Context, config Config, licenses map[string]int64, limit time.Duration) (*Seat, error) {
 	if err := validateCounts(licenses); err != nil {
 		return nil, err
@@ -226,11 +226,14 @@ func (s *Seat) verdict() error {
 		}
 		denied := fail(code, "%s is denied (%s): %s", denial.Tag, code, denial.Detail)
 		denied.Signed = true
+		denied.Cause = s.agent.checkoutCause(denial.Tag, denial.Cause)
 		return denied
 	}
 	license := status.Licenses[missing[0]]
 	if license.Stopped != "" {
-		return fail(CodeNotGranted, "%s is denied: %s", missing[0], license.Stopped)
+		stopped := fail(CodeNotGranted, "%s is denied: %s", missing[0], license.Stopped)
+		stopped.Cause = s.agent.checkoutCause(missing[0], "")
+		return stopped
 	}
 	return fail(CodeNotGranted, "%s is denied: its count is %d", missing[0], license.Count)
 }

@@ -48,6 +48,12 @@ func (a *Agent) findNames(isCheckout bool) error {
 	return nil
 }
 
+// withdrawsHost tells whether the server must forget a host name that it got before the opt-out.
+func (a *Agent) withdrawsHost() bool {
+	c := &a.config
+	return c.NoHostName && c.HostName == "" && !c.Ephemeral && !a.state.NeverHadHost
+}
+
 // isName tells whether the server takes it.
 func isName(name string) bool {
 	return name != "" && len(name) <= maxTag && strings.IndexFunc(name, unicode.IsControl) < 0

@@ -144,7 +144,9 @@ func (a *Agent) payload(r *request) object {
 		p["licenses"] = countList(r.Licenses)
 		p.optional("user", r.User)
 		p.optional("label", r.Label)
-		if a.sendsHost {
+		if a.withdrawsHost() {
+			p["host"] = ""
+		} else if a.sendsHost {
 			p.optional("host", c.HostName)
 		}
 		if valid := a.validSeats(); len(valid) > 0 {

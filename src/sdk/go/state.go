@@ -27,6 +27,8 @@ type state struct {
 	Release     release     // That of the process that has started first.
 	Connection  *connection `json:",omitempty"` // The server that was last used.
 	Login       string      `json:",omitempty"` // The user of the processes that have none configured.
+	// No process has had a host name to send, so the server has none to forget. Older agents have not recorded this.
+	NeverHadHost bool `json:",omitempty"`
 }
 
 // registration is all that ends with the instance.
@@ -95,7 +97,7 @@ func (a *Agent) statePath() string { return a.path(stateFile) }
 
 // openState makes a new state. A stored one replaces it.
 func (a *Agent) openState() (err error) {
-	a.state = state{Version: stateVersion, UDI: Device{PID: a.config.PID, SN: a.config.SN}}
+	a.state = state{Version: stateVersion, UDI: Device{PID: a.config.PID, SN: a.config.SN}, NeverHadHost: true}
 	if a.config.SN == "" {
 		serial, err := random(8)
 		if err != nil {
@@ -175,6 +177,9 @@ func (a *Agent) save() {
 	a.storedTime = a.tick()
 	a.storeAt = a.uptime + 25*minute
 	a.state.Release = a.sharedRelease()
+	if a.config.HostName != "" {
+		a.state.NeverHadHost = false
+	}
 	if len(a.config.URLs) > 0 {
 		a.state.Connection = &connection{URLs: a.config.URLs, CA: a.config.CA}
 	}

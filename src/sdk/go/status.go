@@ -78,6 +78,7 @@ const (
 type Refusal struct {
 	Tag, Code, Detail string
 	Count, Free       int64
+	Cause             Cause
 }
 
 // Meter tells how the use of a tag is counted.
@@ -134,7 +135,7 @@ func (a *Agent) Status() Status {
 	status := Status{
 		State: s.Compliance, Instance: s.Instance, Licenses: map[string]License{}, ReadsOnly: a.readsOnly(),
 		Account: s.Owner.Account, VirtualAccount: s.Owner.VirtualAccount, ExportControlled: s.Owner.ExportControlled,
-		Refused: append([]Refusal(nil), g.Refused...), Meters: append([]Meter(nil), s.Usage.Meters...),
+		Refused: withKnownCauses(g.Refused), Meters: append([]Meter(nil), s.Usage.Meters...),
 		Records: len(s.Usage.Records), Pending: s.pending() != nil, Now: date(now), NextReport: date(s.Usage.NextReport),
 		NextContact: date(g.NextContact), Expires: date(g.Expires), EnforceFrom: date(g.EnforceFrom), RenewID: date(s.RenewIDAt),
 	}

@@ -12,6 +12,9 @@ import (
 const (
 	forever          int64 = math.MaxInt64 / 2 // The end of what has none. A grace can be added to it.
 	defaultGraceDays       = 90
+
+	// With the value "required", a product without a release date fails the maintenance check.
+	releaseDateAttribute = "licraft.release-date"
 )
 
 // verdict is what the dates and the vendor's proof leave of a granted license.
@@ -53,7 +56,8 @@ func (a *Agent) judgeBy(p *proof, l granted, agentTime int64) verdict {
 		v.stopped = ReasonNotProven
 	}
 	// Overage is not paid for either, but ends with a term that still runs.
-	if v.paidUntil <= now && (p == nil || v.validUntil-v.paidUntil <= p.Policy.grace()) {
+	followsTerm := p == nil || v.validUntil-v.paidUntil <= p.Policy.grace() && !p.isStopOfRunningTerm(v.validUntil, now)
+	if v.paidUntil <= now && followsTerm {
 		v.graceEnds = v.validUntil
 	}
 	if a.config.RequireProof && p != nil {
@@ -90,18 +94,18 @@ func (a *Agent) graceNotices(licenses counts) (notices []string) {
 
 // limit cuts the verdict down to what was sold. With enforces, the license ends under every policy.
 func (v *verdict) limit(p *proof, now int64, enforces bool) {
-	grace, paid := p.Policy.grace(), p.Terms.paidUntil(now)
-	peak := p.Terms.peak(now-grace, now)
+	paid := p.Terms.paidUntil(now)
+	peak := p.usableTerms(now).peak(0, now)
 	if p.Policy.OverUse.limited {
 		v.count = least(v.count, peak+times(peak, p.Policy.OverUse.percent)/100)
 	}
 	if enforces || p.Policy.OverUse.limited || p.Policy.GraceDays != nil {
-		v.validUntil = least(v.validUntil, paid+grace)
+		v.validUntil = least(v.validUntil, p.stopAfter(paid))
 		if peak == 0 {
 			v.stopped = ReasonExpired
 		}
 	} else if p.Terms.peak(now, forever) == 0 {
-		v.enforceFrom = least(forever, paid+grace)
+		v.enforceFrom = p.stopAfter(paid)
 	}
 	v.attributes, v.paidUntil, v.beyondPurchase = p.Policy.Attributes, least(v.paidUntil, paid), v.count > p.Terms.at(now)
 }
@@ -142,10 +146,51 @@ func orForever(end *int64) int64 {
 	return least(*end, forever)
 }
 
-type terms []struct {
+type term struct {
 	Quantity, Start int64
 	End             *int64 // Exclusive.
+	GraceUntil      *int64 `json:"grace_until"` // Shortens the grace period. It equals End if the end is final.
 }
+
+func (t term) isEmpty() bool { return t.Quantity == 0 || orForever(t.End) <= t.Start }
+
+// stop is the end of the grace period of a term.
+func (p *proof) stop(t term) int64 {
+	end := orForever(t.End)
+	return least(end+p.Policy.grace(), most(end, orForever(t.GraceUntil)))
+}
+
+// stopAfter is the latest stop of the terms that have ended by the end of a paid period.
+func (p *proof) stopAfter(end int64) int64 {
+	latest := end
+	for _, t := range p.Terms {
+		if !t.isEmpty() && orForever(t.End) <= end {
+			latest = most(latest, p.stop(t))
+		}
+	}
+	return latest
+}
+
+func (p *proof) isStopOfRunningTerm(stop, now int64) bool {
+	for _, t := range p.Terms {
+		if !t.isEmpty() && now < orForever(t.End) && p.stop(t) == stop {
+			return true
+		}
+	}
+	return false
+}
+
+// usableTerms are those whose grace period is not over.
+func (p *proof) usableTerms(now int64) (usable terms) {
+	for _, t := range p.Terms {
+		if now < p.stop(t) {
+			usable = append(usable, t)
+		}
+	}
+	return usable
+}
+
+type terms []term
 
 // at is the quantity that is purchased at a time.
 func (all terms) at(time int64) (sum int64) {
@@ -173,7 +218,7 @@ func (all terms) paidUntil(now int64) int64 {
 	last, next := int64(-1), forever
 	for _, t := range all {
 		switch end := orForever(t.End); {
-		case t.Quantity == 0 || end <= t.Start || all.at(end) > 0:
+		case t.isEmpty() || all.at(end) > 0:
 		case end <= now:
 			last = most(last, end)
 		default:
@@ -202,7 +247,8 @@ func (a *Agent) sharedRelease() release {
 }
 
 func (p *policy) allows(r release) bool {
-	if p.MaintenanceUntil != "" && r.Date > p.MaintenanceUntil {
+	lacksDate := r.Date == "" && p.Attributes[releaseDateAttribute] == "required"
+	if p.MaintenanceUntil != "" && (lacksDate || r.Date > p.MaintenanceUntil) {
 		return false
 	}
 	if p.Versions == nil {

@@ -329,6 +329,7 @@ func (a *Agent) learn(ans *answer) error {
 	a.save()
 	refusal := fail(ans.Code, "the server has refused (%s): %s", ans.Code, ans.Detail)
 	refusal.Signed, refusal.number = true, ans.Number
+	refusal.Cause = knownCause(ans.Code, "")
 	if status, ok := ans.Status.(float64); ok {
 		refusal.status = int(status)
 	}

@@ -52,7 +52,8 @@ impl Checkout {
     /// or the `LICRAFT_CONNECTION_<NAME>` of its vendor.
     ///
     /// # Errors
-    /// When a license is denied, with the code of the denial, and as [`Client::open`] and [`Client::call`].
+    /// When a license is denied, with the code of the denial and its [`AgentError::denial_cause`], and as
+    /// [`Client::open`] and [`Client::call`].
     pub fn new(
         folder: Option<&Path>,
         setup: Setup,
@@ -288,7 +289,7 @@ impl Holder {
         let denials = status.refused.iter().filter(|denial| is_missing(&denial.tag));
         let denial = denials.min_by_key(|denial| TEMPORARY_DENIALS.contains(&denial.code.as_str()))?;
         let code = if denial.code == "queued" { "not-enough-licenses" } else { &denial.code };
-        Some(denied(code, &denial.tag, &denial.detail))
+        Some(self.denied(code, &denial.tag, &denial.detail))
     }
 
     fn verdict(&self) -> Result<(), AgentError> {
@@ -299,7 +300,11 @@ impl Holder {
         let line = status.licenses.iter().find(|line| line.tag == missing.tag);
         let detail =
             line.map_or("it is not held".into(), |line| format!("its count is {}: {}", line.count, line.status));
-        Err(self.denial().unwrap_or_else(|| denied("not-granted", &missing.tag, &detail)))
+        Err(self.denial().unwrap_or_else(|| self.denied("not-granted", &missing.tag, &detail)))
+    }
+
+    fn denied(&self, code: &str, tag: &str, detail: &str) -> AgentError {
+        AgentError::denied(code, tag, detail, self.client.denial_cause(tag))
     }
 
     /// Prints the notices that are not among `told`, and returns all.
@@ -352,8 +357,4 @@ impl Holder {
         }
         self.client.call(Call::Request(self.borrowed()))
     }
-}
-
-fn denied(code: &str, tag: &str, detail: &str) -> AgentError {
-    AgentError::Refused { code: code.into(), title: format!("{tag} is denied"), detail: detail.into(), number: None }
 }

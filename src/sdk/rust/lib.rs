@@ -248,6 +248,12 @@ impl Client {
         status
     }
 
+    /// Why the product lacks the license `tag`: the cause of the server's denial, or an end since then.
+    fn denial_cause(&self, tag: &str) -> Option<DenialCause> {
+        let Inner { core, clock, .. } = &mut *self.inner.lock();
+        core.denial_cause(tag, clock())
+    }
+
     /// What to tell the user about those of `licenses` that are in their grace period.
     #[must_use]
     pub fn grace_notices(&self, licenses: &[LicenseCount]) -> Vec<String> {

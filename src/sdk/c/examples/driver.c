@@ -18,6 +18,15 @@ static void shifted(void *path, licraft_now *now) {
     *now = (licraft_now){now->wall_ms + wall, now->uptime_ms + uptime, now->boot + boot};
 }
 
+static const char *const causes[] = {
+    [LICRAFT_CAUSE_NONE] = "",
+    [LICRAFT_CAUSE_OTHER] = "other",
+    [LICRAFT_CAUSE_EXPIRED] = "expired",
+    [LICRAFT_CAUSE_SUSPENDED] = "suspended",
+    [LICRAFT_CAUSE_NOT_PURCHASED] = "not-purchased",
+    [LICRAFT_CAUSE_BUSY] = "busy",
+};
+
 static licraft_result run(char **words, const licraft_license *counts, size_t length, uint32_t flags) {
 #define IS(name) (strcmp(words[0], name) == 0)
     if (IS("register")) return licraft_register(agent, words[1] ? words[1] : "", flags);
@@ -71,6 +80,8 @@ static licraft_result run(char **words, const licraft_license *counts, size_t le
     if (IS("count")) sprintf(value, "%" PRIu64, licraft_count(agent, words[1]));
     if (IS("attribute")) licraft_attribute(agent, words[1], words[2], value, sizeof value);
     if (IS("license")) licraft_license_status(agent, words[1], words[2], value, sizeof value);
+    if (IS("cause")) strcpy(value, causes[licraft_denial_cause(agent, words[1])]);
+    if (IS("error-cause")) strcpy(value, causes[licraft_error_cause()]);
     if (IS("may-restrict")) strcpy(value, licraft_may_restrict(agent) ? "true" : "false");
     if (IS("reads-only")) licraft_status(agent, "readsOnly", value, sizeof value);
     if (IS("storage-failure")) licraft_status(agent, "storageFailure", value, sizeof value);

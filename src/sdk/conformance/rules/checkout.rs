@@ -1,6 +1,7 @@
 //! The connection string, the default serial number, and the scoped checkout.
 
 use super::rule;
+use crate::run::Sent;
 use crate::server::{JOB_TOKEN, TOKEN};
 use crate::{Rule, Run};
 use agent::ConnectionString;
@@ -22,7 +23,10 @@ pub(super) const RULES: &[Rule] = &[
     ),
     rule("checkout.job", job, "With a token for jobs, it waits through an outage and leaves nothing behind."),
     rule("checkout.denied", denied, "It fails with the code of the denial, and then holds nothing."),
+    rule("checkout.cause", cause, "The status and the error have the cause of a denial."),
+    rule("checkout.expired", expired, "If the agent itself ends a license, the cause is expired or suspended."),
     rule("checkout.grace", grace, "It works during the grace period, and tells the user the last day."),
+    rule("checkout.no-grace", no_grace, "It does not announce a grace period before a final end."),
     rule(
         "checkout.enforced",
         enforced,
@@ -143,17 +147,123 @@ fn denied(run: &mut Run) -> Result<()> {
     run.fails(&format!("{}-2 600000 BASE=1", with_directory(run)), "token-unknown")
 }
 
+/// Starts `checkout` for BASE, and returns its request for the license.
+fn request_of(run: &mut Run, checkout: &str) -> Result<Sent> {
+    run.start(&format!("{checkout} 0 BASE=1"))?;
+    loop {
+        let sent = run.next()?.map_err(|line| anyhow!("expected a request for the license, not {line:?}"))?;
+        if sent.payload["type"] == "authorize" {
+            return Ok(sent);
+        }
+        run.serve(sent)?;
+    }
+}
+
+fn denial_of_base(code: &str, cause: Option<&str>) -> Value {
+    let mut denial = json!({"tag": "BASE", "count": 1, "code": code, "detail": "A test."});
+    if let Some(cause) = cause {
+        denial["cause"] = cause.into();
+    }
+    json!([denial])
+}
+
+fn has_cause(run: &mut Run, query: &str, expected: &str) -> Result<()> {
+    let cause = run.value(query)?;
+    ensure!(cause == expected, "`{query}` is {cause:?}, and not {expected:?}");
+    Ok(())
+}
+
+fn cause(run: &mut Run) -> Result<()> {
+    connect_by_environment(run, TOKEN);
+    run.ok("register")?;
+    let deny = |run: &mut Run, sent, code, cause| {
+        run.serve_changed(sent, |response| {
+            response["licenses"] = json!([]);
+            response["refused"] = denial_of_base(code, cause);
+        })
+    };
+    for (code, cause, shown) in [
+        ("not-enough-licenses", Some("expired"), "expired"),
+        ("not-enough-licenses", Some("suspended"), "suspended"),
+        ("not-enough-licenses", Some("not-purchased"), "not-purchased"),
+        ("not-enough-licenses", Some("busy"), "busy"),
+        ("not-enough-licenses", Some("other"), "other"),
+        ("not-enough-licenses", Some("of-a-later-release"), "other"),
+        ("not-enough-licenses", None, ""),
+        ("license-unknown", None, "not-purchased"),
+    ] {
+        let sent = run.sends("request BASE=1", "authorize")?;
+        deny(run, sent, code, cause)?;
+        run.ends("ok")?;
+        has_cause(run, "cause BASE", shown)?;
+
+        let sent = request_of(run, &with_directory(run))?;
+        deny(run, sent, code, cause)?;
+        run.ends(&format!("error {code}"))?;
+        has_cause(run, "error-cause", shown)?;
+    }
+
+    run.note("an older node of the cluster refuses the whole request");
+    let sent = run.sends("request BASE=1", "authorize")?;
+    run.serve_changed(sent, |response| {
+        *response = json!({"type": "refused", "code": "license-unknown", "title": "A test", "detail": "A test.",
+            "status": 422, "protocol": 1, "request": response["request"], "time": response["time"]});
+    })?;
+    run.ends("error license-unknown")?;
+    has_cause(run, "error-cause", "not-purchased")?;
+
+    connect_by_environment(run, JOB_TOKEN);
+    run.fails("checkout - 0 UNKNOWN=1", "license-unknown")?;
+    has_cause(run, "error-cause", "not-purchased")?;
+    run.ok("deregister")?;
+    run.fails("request BASE=1", "unregistered")?;
+    has_cause(run, "error-cause", "")
+}
+
+fn expired(run: &mut Run) -> Result<()> {
+    connect_by_environment(run, TOKEN);
+    let final_end = run.proof_of(&[run.term(10, -1, -1)], &json!({"over_use": "allow"}))?;
+    for (claims, proof, cause, shown) in [
+        (json!({"valid_until": run.day(-1)}), None, None, "expired"),
+        (json!({}), final_end.clone(), None, "expired"),
+        (json!({}), final_end.clone(), Some("busy"), "expired"),
+        (json!({}), final_end, Some("suspended"), "suspended"),
+    ] {
+        let sent = request_of(run, &with_directory(run))?;
+        let mut response = run.execute(&sent)?.json();
+        if cause.is_some() {
+            response["refused"] = denial_of_base("not-enough-licenses", cause);
+        }
+        run.reply(sent, &run.claim(response, &claims, proof)?);
+        run.ends(if cause.is_some() { "error not-enough-licenses" } else { "error not-granted" })?;
+        has_cause(run, "error-cause", shown)?;
+    }
+    ensure!(!run.has_printed("It works until"), "it announces a grace period after a final end");
+    Ok(())
+}
+
+fn no_grace(run: &mut Run) -> Result<()> {
+    connect_by_environment(run, TOKEN);
+    // Overage is not paid for, and lasts as long as the term.
+    let overage = (json!({"paid_until": run.day(-1), "valid_until": run.day(5)}), run.term(10, 5, 5));
+    let in_grace = (json!({}), run.term(10, -10, 20));
+    for (claims, term) in [overage, in_grace] {
+        let sent = request_of(run, &with_directory(run))?;
+        let response = run.execute(&sent)?.json();
+        run.reply(sent, &run.claim(response, &claims, run.proof_of(&[term], &json!({"over_use": "allow"}))?)?);
+        run.ends("ok")?;
+        run.ok("checkin")?;
+    }
+    // Standard error keeps its order, so a notice of the first checkout would have arrived by then.
+    run.await_printed(&[&Millis(run.day(19)).day()])?;
+    ensure!(!run.has_printed(&Millis(run.day(4)).day()), "it announces a grace period while the term runs");
+    Ok(())
+}
+
 /// Starts a checkout of BASE, whose term ends on day `end` under the default policy. The server sets no date.
 fn check_out_sold(run: &mut Run, end: i64) -> Result<Value> {
     connect_by_environment(run, TOKEN);
-    run.start(&format!("{} 0 BASE=1", with_directory(run)))?;
-    let sent = loop {
-        let sent = run.next()?.map_err(|line| anyhow!("expected a request for the license, not {line:?}"))?;
-        if sent.payload["type"] == "authorize" {
-            break sent;
-        }
-        run.serve(sent)?;
-    };
+    let sent = request_of(run, &with_directory(run))?;
     let (request, answer) = (sent.payload.clone(), run.execute(&sent)?.json());
     let proof = run.proof(&run.sold(Some(end), &json!({"over_use": "allow"})))?;
     let reply = run.claim(answer, &json!({}), proof)?;

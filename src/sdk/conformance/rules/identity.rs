@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 pub(super) const RULES: &[Rule] = &[
     rule("identity.default", default, "A checkout sends the login name and the host, unless others are configured."),
     rule("identity.private", private, "The vendor or the operator can turn each of the two off."),
+    rule("identity.forget", forget, "After an opt-out, an empty host makes the server forget the one that it has."),
     rule("identity.upgrade", upgrade, "A directory without a user gets one only when that costs it no seat."),
     rule("identity.borrowed", borrowed, "Denied borrowing keeps the lease. A borrowed seat is only for its user."),
 ];
@@ -64,6 +65,30 @@ fn private(run: &mut Run) -> Result<()> {
     run.set_variable(PRIVATE_VARIABLE, "user,hots");
     ensure!(run.value("state").is_err(), "the agent takes a misspelt {PRIVATE_VARIABLE}");
     run.await_printed(&[PRIVATE_VARIABLE])
+}
+
+fn forget(run: &mut Run) -> Result<()> {
+    connect_by_environment(run, TOKEN);
+    let checkout = with_directory(run);
+    ensure!(names(run, &checkout)?[2].is_string(), "it registers without a host name");
+    for (variable, send_host_name, host_name) in [("host", "", ""), ("", "false", ""), ("host", "false", "lab-7")] {
+        run.set_variable(PRIVATE_VARIABLE, variable);
+        run.set("send_host_name", send_host_name);
+        run.set("host_name", host_name);
+        let [_, host, _] = names(run, &checkout)?;
+        ensure!(host == host_name, "it sends the host {host}, and not {host_name:?}");
+    }
+
+    run.note("the registration has no host name, but a later request has one");
+    run.set_variable(PRIVATE_VARIABLE, "");
+    run.set("host_name", "");
+    let checkout = format!("{checkout}-2");
+    for (send_host_name, is_empty) in [("false", None), ("false", None), ("", Some(false)), ("false", Some(true))] {
+        run.set("send_host_name", send_host_name);
+        let [_, host, _] = names(run, &checkout)?;
+        ensure!(host.as_str().map(str::is_empty) == is_empty, "it sends the host {host}");
+    }
+    Ok(())
 }
 
 fn upgrade(run: &mut Run) -> Result<()> {

@@ -2,14 +2,19 @@
 
 use super::models::{export, import};
 use super::{DAY, HOUR, MINUTE, YEARS, rule};
+use crate::vendor::with;
 use crate::{Rule, Run};
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use serde_json::json;
 
 pub(super) const RULES: &[Rule] = &[
     rule("terms.valid-until", valid_until, "A license ends at valid_until, also offline and with a clock set back."),
     rule("terms.contact", contact, "No random delay pushes the next contact beyond valid_until."),
     rule("terms.renewed", renewed, "What a renewal or the grace covers goes on without a new answer."),
+    rule("terms.stop", stop, "grace_until shortens the grace period of a term, but never lengthens it."),
+    rule("terms.own-grace", own_grace, "Each term counts until its own grace period ends."),
+    rule("terms.borrowed", borrowed, "A license that is borrowed into the grace period works offline until its date."),
+    rule("terms.release-date", release_date, "A policy can require a release date for its maintenance check."),
     rule("terms.version", version, "Each authorization tells the version, and a new one is told at once."),
     rule("proofs.optional", optional, "Without require_proof, an answer without a current proof counts."),
     rule("proofs.required", required, "With require_proof it does not. The setting is not stored, and needs root."),
@@ -65,6 +70,81 @@ fn renewed(run: &mut Run) -> Result<()> {
         run.shows(count, status)?;
     }
     Ok(())
+}
+
+fn stop(run: &mut Run) -> Result<()> {
+    run.knows_proofs()?;
+    for (grace_until, stop) in [(2, 2), (32, 32), (1, 2), (150, 92)] {
+        run.grant(&json!({}), run.proof_of(&[run.term(10, 2, grace_until)], &json!({}))?)?;
+        run.shows_day("paidUntil", 2)?;
+        run.shows_day("validUntil", stop).with_context(|| format!("grace_until is day {grace_until}"))?;
+    }
+    let perpetual = with(run.term(10, -1, -1), &json!({"end": null}));
+    run.grant(&json!({}), run.proof_of(&[perpetual], &json!({}))?)?;
+    run.shows(1, "In Compliance").context("grace_until ends a perpetual term")?;
+
+    for (stop, restricts) in [(-5, "true"), (5, "false")] {
+        let terms = [run.term(10, -9, stop), run.term(10, -2, -2)];
+        run.grant(&json!({}), run.proof_of(&terms, &json!({"over_use": "allow"}))?)?;
+        run.shows(1, "Out of Compliance")?;
+        run.says("may-restrict", restricts)?;
+    }
+
+    run.grant(&json!({}), run.proof_of(&[run.term(10, 2, 2)], &json!({}))?)?;
+    run.pass_until(run.day(2) - 2 * MINUTE)?;
+    run.shows(1, "In Compliance")?;
+    run.pass(4 * MINUTE)?;
+    run.shows_ended("Expired")
+}
+
+fn own_grace(run: &mut Run) -> Result<()> {
+    run.knows_proofs()?;
+    let terms = [run.term(5, 2, 2), run.term(3, 4, 20), run.term(2, 6, 6)];
+    run.grant(&json!({"count": 10}), run.proof_of(&terms, &json!({}))?)?;
+    run.shows_day("paidUntil", 6)?;
+    run.shows_day("validUntil", 20)?;
+    for (day, count, status) in [
+        (1, 10, "In Compliance"),
+        (2, 5, "In Compliance"),
+        (4, 5, "Out of Compliance"),
+        (6, 3, "Out of Compliance"),
+        (20, 0, "Expired"),
+    ] {
+        run.pass_until(run.day(day) + HOUR)?;
+        run.shows(count, status)?;
+    }
+    Ok(())
+}
+
+fn borrowed(run: &mut Run) -> Result<()> {
+    run.knows_proofs()?;
+    run.set("require_proof", "true");
+    let sent = run.sends("borrow 5 BASE=1", "authorize")?;
+    let response = run.execute(&sent)?.json();
+    let claims = json!({"paid_until": run.day(2), "borrowed_until": run.day(5), "valid_until": run.day(32)});
+    run.reply(sent, &run.claim(response, &claims, run.proof_of(&[run.term(10, 2, 32)], &json!({}))?)?);
+    run.ends("ok")?;
+    run.kill();
+    run.pass_until(run.day(5) - 2 * MINUTE)?;
+    run.says("count BASE", "1")?;
+    run.says("may-restrict", "false")?;
+    run.pass(4 * MINUTE)?;
+    run.says("count BASE", "0")
+}
+
+fn release_date(run: &mut Run) -> Result<()> {
+    run.knows_proofs()?;
+    for (maintenance_until, attribute, count, status) in [
+        (None, "required", 1, "In Compliance"),
+        (Some("2026-02-03"), "optional", 1, "In Compliance"),
+        (Some("2026-02-03"), "required", 0, "Version Not Allowed"),
+    ] {
+        let policy = json!({"maintenance_until": maintenance_until, "attributes": {"licraft.release-date": attribute}});
+        run.grant_sold(&json!({}), None, &policy)?;
+        run.shows(count, status)?;
+    }
+    run.set("release_date", "2026-02-03");
+    run.shows(1, "In Compliance")
 }
 
 fn version(run: &mut Run) -> Result<()> {

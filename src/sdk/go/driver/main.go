@@ -26,6 +26,7 @@ func main() {
 		var failure *licraft.Error
 		switch {
 		case errors.As(err, &failure):
+			checkout.errorCause = failure.Cause
 			fmt.Println("error", failure.Code, strings.ReplaceAll(err.Error(), "\n", " "))
 		case err != nil:
 			fmt.Println("error driver", err)
@@ -89,6 +90,8 @@ func withShiftedClocks(config licraft.Config, path string) licraft.Config {
 type scope struct {
 	config licraft.Config
 	seat   *licraft.Seat
+
+	errorCause licraft.Cause // Of the last error of any command.
 }
 
 func (s *scope) begin(ctx context.Context, folder, arguments string) (err error) {
@@ -183,6 +186,15 @@ func run(ctx context.Context, agent *licraft.Agent, checkout *scope, line string
 			return member(license, others), nil
 		}
 		return "", nil
+	case "cause":
+		for _, denial := range agent.Status().Refused {
+			if denial.Tag == rest {
+				return denial.Cause, nil
+			}
+		}
+		return "", nil
+	case "error-cause":
+		return checkout.errorCause, nil
 	case "may-restrict":
 		return agent.Status().MayRestrict(), nil
 	case "reads-only":

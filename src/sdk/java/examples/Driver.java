@@ -22,6 +22,7 @@ import licraft.Agent;
 import licraft.Builder;
 import licraft.Checkout;
 import licraft.Clocks;
+import licraft.DenialCause;
 import licraft.Device;
 import licraft.LicenseException;
 import licraft.Status;
@@ -29,6 +30,7 @@ import licraft.Status;
 /** The driver for "licraft agent conformance". See ../../conformance/README.md. */
 public final class Driver {
     private static Checkout checkout;
+    private static Optional<DenialCause> errorCause = Optional.empty();
 
     public static void main(String[] args) throws IOException, LicenseException, InterruptedException {
         var in = new BufferedReader(new InputStreamReader(System.in, UTF_8));
@@ -117,6 +119,9 @@ public final class Driver {
                 case "state" -> "ok " + agent.status().state().name().toLowerCase(Locale.ROOT).replace('_', '-');
                 case "reads-only" -> "ok " + agent.readsOnly();
                 case "storage-failure" -> ok(agent.storageFailure());
+                case "cause" -> okCause(agent.status().refused().stream().filter(d -> d.tag().equals(words[1]))
+                        .findFirst().flatMap(Status.Refusal::cause));
+                case "error-cause" -> okCause(errorCause);
                 case "may-restrict" -> "ok " + agent.status().mayRestrict();
                 case "attribute" -> ok(license(agent, words[1]).map(license -> license.attributes().get(words[2])));
                 case "license" -> ok(license(agent, words[1]).flatMap(license -> member(license, words[2])));
@@ -126,6 +131,7 @@ public final class Driver {
                 }
             };
         } catch (LicenseException e) {
+            errorCause = e.denialCause();
             return "error " + e.commonCode() + " " + e.getMessage();
         } catch (IllegalArgumentException e) {
             return "error invalid " + e.getMessage();
@@ -145,6 +151,10 @@ public final class Driver {
 
     private static String ok(Optional<?> value) {
         return value.map(present -> "ok " + present).orElse("ok");
+    }
+
+    private static String okCause(Optional<DenialCause> cause) {
+        return ok(cause.map(present -> present.name().toLowerCase(Locale.ROOT).replace('_', '-')));
     }
 
     private static Optional<Status.License> license(Agent agent, String tag) {

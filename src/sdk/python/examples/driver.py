@@ -16,6 +16,7 @@ for flag in settings.keys() & {"enforce", "send_login_name", "send_host_name"}:
     settings[flag] = settings[flag] == "true"
 scope = AsyncExitStack()
 checkouts: list[licraft.Checkout] = []
+errors: list[licraft.Error] = []
 
 
 def shift(now: licraft.Now) -> None:
@@ -92,6 +93,10 @@ async def command(agent: licraft.AsyncAgent, words: list[str]) -> object:
         case ["license", tag, member] if line := agent.status().licenses.get(tag):
             date = line.paid_until if member == "paidUntil" else line.valid_until
             return f"{date:%Y-%m-%dT%H:%M:%SZ}" if date else ""
+        case ["cause", tag] if denial := agent.status().refused.get(tag):
+            return denial.cause or ""
+        case ["error-cause"]:
+            return errors[-1].cause or ""
         case ["may-restrict"]:
             return str(agent.status().may_restrict).lower()
         case ["reads-only"]:
@@ -109,6 +114,7 @@ async def main() -> None:
             try:
                 print("ok", await command(agent, line.split()), flush=True)
             except licraft.Error as error:
+                errors.append(error)
                 print("error", error.code, error, flush=True)
 
 

@@ -3,7 +3,7 @@
 from ._agent import Agent
 from ._async import AsyncAgent
 from ._checkout import Checkout
-from ._native import Error, Now
+from ._native import DenialCause, Error, Now
 from ._status import License, Refusal, Status
 
-__all__ = ["Agent", "AsyncAgent", "Checkout", "Error", "License", "Now", "Refusal", "Status"]
+__all__ = ["Agent", "AsyncAgent", "Checkout", "DenialCause", "Error", "License", "Now", "Refusal", "Status"]

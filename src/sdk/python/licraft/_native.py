@@ -15,6 +15,7 @@ from ctypes import (
     c_uint64,
     c_void_p,
 )
+from enum import StrEnum
 from pathlib import Path
 from typing import Any
 
@@ -24,12 +25,33 @@ BY_FILE, NEW_KEY = 1, 2
 POLL_MS = 100
 
 
-class Error(Exception):
-    """A call has failed. `code` is a word for programs, such as "unreachable"."""
+class DenialCause(StrEnum):
+    """Why a product gets too few licenses. It refines the code of a denial. Later versions can add values."""
 
-    def __init__(self, code: str, text: str) -> None:
+    EXPIRED = "expired"
+    SUSPENDED = "suspended"
+    NOT_PURCHASED = "not-purchased"
+    BUSY = "busy"
+    OTHER = "other"
+
+
+# The values of licraft_cause.
+CAUSES = {
+    1: DenialCause.OTHER,
+    2: DenialCause.EXPIRED,
+    3: DenialCause.SUSPENDED,
+    4: DenialCause.NOT_PURCHASED,
+    5: DenialCause.BUSY,
+}
+
+
+class Error(Exception):
+    """A call has failed. `code` is a word for programs, such as "unreachable". A denial can also have a `cause`."""
+
+    def __init__(self, code: str, text: str, cause: DenialCause | None = None) -> None:
         super().__init__(code, text)
         self.code = code
+        self.cause = cause
 
     def __str__(self) -> str:
         return str(self.args[1])
@@ -67,6 +89,7 @@ SIGNATURES: dict[str, list[Any]] = {
     "close": [None, c_void_p],
     "error_code": [c_char_p],
     "error_text": [c_char_p],
+    "error_cause": [c_int32],
     "register": [c_int32, c_void_p, c_char_p, c_uint32],
     "request": [c_int32, c_void_p, POINTER(Count), c_size_t, c_uint32],
     "borrow": [c_int32, c_void_p, POINTER(Count), c_size_t, c_uint32, c_uint32],
@@ -89,7 +112,8 @@ for name, function in functions.items():
 
 
 def last_error() -> Error:
-    return Error(functions["error_code"]().decode(), functions["error_text"]().decode())
+    cause = CAUSES.get(functions["error_cause"]())
+    return Error(functions["error_code"]().decode(), functions["error_text"]().decode(), cause)
 
 
 def text(value: str) -> bytes:

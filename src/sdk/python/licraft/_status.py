@@ -5,6 +5,8 @@ from dataclasses import dataclass, fields
 from datetime import datetime
 from typing import Any, Literal
 
+from ._native import DenialCause
+
 
 @dataclass(frozen=True)
 class License:
@@ -26,6 +28,7 @@ class Refusal:
     code: str
     detail: str
     free: int | None
+    cause: DenialCause | None = None
 
 
 @dataclass(frozen=True)
@@ -60,6 +63,8 @@ def values(kind: Any, members: dict[str, Any]) -> dict[str, Any]:
         value = members.get(re.sub("_(.)", lambda letter: letter[1].upper(), field.name))
         if value and field.type == datetime | None:
             value = datetime.fromisoformat(value)
+        elif value and field.type == DenialCause | None:
+            value = DenialCause(value)
         elif item := {"licenses": License, "refused": Refusal}.get(field.name):
             value = {one["tag"]: item(**values(item, one)) for one in value or ()}
         found[field.name] = value

@@ -1,6 +1,6 @@
 //! The driver for the conformance run; see `src/sdk/conformance/README.md`.
 
-use licraft_client::{AgentError, Call, Checkout, Client, LicenseCount, Now, Setup, now};
+use licraft_client::{AgentError, Call, Checkout, Client, DenialCause, LicenseCount, Now, Setup, now};
 
 type Result<T> = std::result::Result<T, Box<dyn std::error::Error>>;
 
@@ -19,6 +19,7 @@ fn main() -> Result<()> {
     let setup = Setup::parse(args.iter().map(String::as_str))?;
     let client = Client::open_at(folder.as_ref(), setup.clone(), Box::new(clock))?;
     let mut checkout = None;
+    let mut error_cause = None;
     for line in std::io::stdin().lines() {
         let line = line?;
         let words: Vec<_> = line.split_whitespace().collect();
@@ -26,14 +27,22 @@ fn main() -> Result<()> {
             ["checkout" | "held" | "ensure" | "idle" | "reclaimed" | "checkin", ..] => {
                 scoped(&mut checkout, &setup, &words)
             }
+            ["error-cause"] => Ok(cause_name(error_cause)),
             _ => command(&client, &words),
         };
         match result {
             Ok(value) => println!("ok {value}"),
-            Err(error) => println!("error {} {error}", error.downcast_ref().map_or("other", AgentError::code)),
+            Err(error) => {
+                error_cause = error.downcast_ref().and_then(AgentError::denial_cause);
+                println!("error {} {error}", error.downcast_ref().map_or("other", AgentError::code));
+            }
         }
     }
     Ok(())
+}
+
+fn cause_name(cause: Option<DenialCause>) -> String {
+    cause.map_or("", DenialCause::as_str).into()
 }
 
 fn scoped(checkout: &mut Option<Checkout>, setup: &Setup, words: &[&str]) -> Result<String> {
@@ -68,6 +77,7 @@ fn command(client: &Client, words: &[&str]) -> Result<String> {
         ["storage-failure"] => client.status().storage_failure.unwrap_or_default(),
         ["count", tag] => client.status().count(tag).to_string(),
         ["attribute", tag, name] => client.status().attribute(tag, name).unwrap_or_default().into(),
+        ["cause", tag] => cause_name(client.status().denial_cause(tag)),
         ["may-restrict"] => client.status().may_restrict.to_string(),
         ["license", tag, member] => {
             let line = serde_json::json!(client.status().licenses.iter().find(|line| line.tag == *tag));

@@ -8,6 +8,7 @@ import java.security.cert.X509Certificate;
 import java.util.Date;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import licraft.Crypto.Jws;
 
 /** A verified answer, or an unsigned error. Only the word of an answer signer has more than a body. */
@@ -150,7 +151,7 @@ record Answer(Json body, List<String> chain, String account, Jws jws, Map<String
             default -> "";
         };
         String detail = body.text("detail", code);
-        return new LicenseException(code,
-                "The server has refused the request: " + detail + (detail.endsWith(".") ? "" : ".") + advice);
+        String message = "The server has refused the request: " + detail + (detail.endsWith(".") ? "" : ".") + advice;
+        return LicenseException.denied(code, message, signed() ? DenialCause.of(code, null) : Optional.empty());
     }
 }

@@ -239,12 +239,23 @@ public final class Checkout implements AutoCloseable {
         Refusal denial = denial(status).orElse(null);
         if (denial != null) {
             String code = denial.code().equals("queued") ? "not-enough-licenses" : denial.code();
-            throw new LicenseException(code, denial.tag() + " is denied: " + denial.detail());
+            throw LicenseException.denied(code, denial.tag() + " is denied: " + denial.detail(),
+                    cause(denial.tag(), denial.cause()));
         }
         if (store.readsOnly()) store.check();
         String reason = Optional.ofNullable(status.stopped().get(tag)).flatMap(Status.License::reason)
                 .map(stopped -> " (" + stopped + ")").orElse("");
-        throw new LicenseException("not-granted", tag + " is denied: its count is " + agent.count(tag) + reason + ".");
+        String message = tag + " is denied: its count is " + agent.count(tag) + reason + ".";
+        throw LicenseException.denied("not-granted", message, cause(tag, Optional.empty()));
+    }
+
+    /** Why a license is missing: the cause of the denial, or the end that the agent itself enforces. */
+    private Optional<DenialCause> cause(String tag, Optional<DenialCause> ofDenial) {
+        // A suspension ends the terms in the proof, so only the server can tell the two apart.
+        if (ofDenial.orElse(null) == DenialCause.SUSPENDED) return ofDenial;
+        boolean hasExpired = store.get().verdicts(settings, store.now(), store.wall()).stream()
+                .anyMatch(verdict -> verdict.license.is("tag", tag) && verdict.stopped == Status.Reason.EXPIRED);
+        return hasExpired ? Optional.of(DenialCause.EXPIRED) : ofDenial;
     }
 
     private void tellGrace() {

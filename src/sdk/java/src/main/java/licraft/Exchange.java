@@ -93,7 +93,7 @@ final class Exchange {
                     .map(seat -> Json.of("tag", seat.text("tag"), "count", s.held(seat, 0, store.boot())))
                     .filter(seat -> seat.number("count") > 0).toList();
             payload = payload.with("seats", seats.isEmpty() ? null : seats);
-            if (settings.names().repeatsHost()) payload = payload.with("host", settings.names().host());
+            payload = payload.with("host", settings.names().currentHost(s));
             boolean waits = s.queue != null || s.open.has("waits") && !body.has("borrow_days");
             if (waits) payload = payload.with("wait", true, "must_understand", List.of("wait"));
             if (Waits.areSeparate(s, store.boot())) payload = payload.with("separately", true);

@@ -1,18 +1,30 @@
 package licraft;
 
+import java.util.Optional;
+
 /** A call has failed. The message is for the operator, and {@link #code()} is for the program. */
 public final class LicenseException extends Exception {
     private static final long serialVersionUID = 1;
 
     private final String code;
+    private final DenialCause denialCause; // null unless a license is denied
 
     LicenseException(String code, String message) {
         this(code, message, null);
     }
 
     LicenseException(String code, String message, Throwable cause) {
+        this(code, message, cause, null);
+    }
+
+    private LicenseException(String code, String message, Throwable cause, DenialCause denialCause) {
         super(message, cause);
         this.code = code;
+        this.denialCause = denialCause;
+    }
+
+    static LicenseException denied(String code, String message, Optional<DenialCause> cause) {
+        return new LicenseException(code, message, null, cause.orElse(null));
     }
 
     static LicenseException closed() {
@@ -25,7 +37,7 @@ public final class LicenseException extends Exception {
 
     /** A stored failure, with the stack of the caller. */
     LicenseException again() {
-        return new LicenseException(code, getMessage(), getCause());
+        return new LicenseException(code, getMessage(), getCause(), denialCause);
     }
 
     /** Whether the same call can succeed later, without a change by anybody. */
@@ -36,6 +48,11 @@ public final class LicenseException extends Exception {
     /** A stable name: one of the server, such as {@code token-expired}, or one of the agent (see the README). */
     public String code() {
         return code;
+    }
+
+    /** Why a license is denied. Empty for other failures, and as {@link Status.Refusal#cause()}. */
+    public Optional<DenialCause> denialCause() {
+        return Optional.ofNullable(denialCause);
     }
 
     /** The code that the agents for all languages have. {@link #code()} tells three kinds of {@code invalid} apart. */

@@ -14,8 +14,10 @@ import java.util.stream.Stream;
  *
  * @param choosesUser false if the process goes on with the login name of its directory
  * @param repeatsHost whether each request for licenses has the host, because a directory can move
+ * @param hidesHost whether the vendor or the operator has turned the host name off
  */
-record Names(String configuredUser, String login, boolean choosesUser, String host, boolean repeatsHost) {
+record Names(String configuredUser, String login, boolean choosesUser, String host, boolean repeatsHost,
+        boolean hidesHost) {
     /** Lists the names that are not sent by default: user, host, or both. */
     private static final String VARIABLE = "LICRAFT_PRIVATE";
 
@@ -36,7 +38,20 @@ record Names(String configuredUser, String login, boolean choosesUser, String ho
         }
         String login = mayUseLogin && (isCheckout || isJob) ? loginName() : null;
         String hostName = mayUseMachine && isCheckout ? machineName() : host.configured;
-        return new Names(user.configured, login, login != null || !mayUseLogin, hostName, isCheckout && !isJob);
+        boolean hidesHost = !mayUseMachine && host.configured == null;
+        return new Names(user.configured, login, login != null || !mayUseLogin, hostName, isCheckout && !isJob,
+                hidesHost);
+    }
+
+    /** The host in a request for licenses, or null. An empty one makes the server forget the names that it has. */
+    String currentHost(State s) {
+        if (hidesHost && !s.neverHadHost) return "";
+        return repeatsHost ? host : null;
+    }
+
+    /** Runs before each request that can carry the host name. */
+    void noteHost(State s) {
+        if (host != null) s.neverHadHost = false;
     }
 
     /** The user that this process sends. */

@@ -20,6 +20,8 @@ import licraft.Crypto.Jws;
 final class Proof {
     private static final int MAX_LENGTH = 16 << 10;
     private static final long DEFAULT_GRACE_DAYS = 90;
+    /** With the value "required", a product without a release date fails the maintenance check. */
+    private static final String RELEASE_DATE_ATTRIBUTE = "licraft.release-date";
     private static final Pattern VERSION = Pattern.compile("\\d+(\\.\\d+)*");
 
     final long issued;
@@ -33,8 +35,8 @@ final class Proof {
     private final String maintenanceUntil; // the same
     private final List<Term> terms;
 
-    /** The end is exclusive. */
-    private record Term(long quantity, long start, long end) {}
+    /** The end is exclusive. The stop is the end of the grace period, and equals a final end. */
+    private record Term(long quantity, long start, long end, long stop) {}
 
     private record Range(long[] from, long[] below) {}
 
@@ -51,9 +53,14 @@ final class Proof {
         Json range = policy.object("versions");
         versions = policy.has("versions") ? new Range(numbers(range, "from"), numbers(range, "below")) : null;
         maintenanceUntil = policy.text("maintenance_until", null);
-        terms = payload.objects("terms").stream()
-                .map(term -> new Term(bounded(term, "quantity", 0), term.number("start"), bounded(term, "end", NEVER)))
+        terms = payload.objects("terms").stream().map(this::term)
                 .filter(term -> term.quantity > 0 && term.start < term.end).toList();
+    }
+
+    private Term term(Json term) {
+        long end = bounded(term, "end", NEVER);
+        long stop = Math.min(end + grace, Math.max(end, bounded(term, "grace_until", NEVER)));
+        return new Term(bounded(term, "quantity", 0), term.number("start"), end, stop);
     }
 
     /** The proofs of these licenses by tag, if all are from the vendor with this root and for this account. */
@@ -90,19 +97,36 @@ final class Proof {
 
     /** The quantity that is purchased at a time. */
     long quantity(long at) {
+        return quantity(terms, at);
+    }
+
+    private static long quantity(List<Term> terms, long at) {
         return terms.stream().filter(term -> term.start <= at && at < term.end).mapToLong(Term::quantity)
                 .reduce(0, (sum, more) -> Math.min(NEVER, sum + more));
     }
 
-    /** The highest quantity between two times, both included. */
-    long peak(long from, long to) {
-        return terms.stream().mapToLong(Term::start).filter(start -> from < start && start <= to).map(this::quantity)
-                .reduce(quantity(from), Math::max);
+    /** The highest quantity so far of the terms whose grace period is not over. It rises only where one starts. */
+    long peak(long now) {
+        List<Term> usable = terms.stream().filter(term -> term.start <= now && now < term.stop).toList();
+        return usable.stream().mapToLong(term -> quantity(usable, term.start)).max().orElse(0);
+    }
+
+    boolean hasEnded(long now) {
+        return terms.stream().allMatch(term -> term.end <= now);
+    }
+
+    /** The latest stop of the terms that have ended by the end of a paid period. */
+    long stopAfter(long end) {
+        return terms.stream().filter(term -> term.end <= end).mapToLong(Term::stop).reduce(end, Math::max);
+    }
+
+    boolean isStopOfRunningTerm(long stop, long now) {
+        return terms.stream().anyMatch(term -> now < term.end && term.stop == stop);
     }
 
     /** The highest count that a product may use. */
     long limit(long now) {
-        long peak = peak(now - grace, now);
+        long peak = peak(now);
         if (limited) return peak + times(peak, percent) / 100;
         return ends && peak == 0 ? 0 : Long.MAX_VALUE;
     }
@@ -116,13 +140,19 @@ final class Proof {
 
     /** The release date can be null. The numbers of "v4.2.1-rc1" are 4, 2 and 1. */
     boolean allows(String version, String releaseDate) {
-        if (maintenanceUntil != null && releaseDate != null && releaseDate.compareTo(maintenanceUntil) > 0) return false;
+        if (!isMaintained(releaseDate)) return false;
         if (versions == null) return true;
         var found = VERSION.matcher(version);
         if (!found.find()) return false;
         long[] numbers = Arrays.stream(found.group().split("\\."))
                 .mapToLong(digits -> new BigInteger(digits).min(BigInteger.valueOf(Long.MAX_VALUE)).longValue()).toArray();
         return !before(numbers, versions.from) && (versions.below.length == 0 || before(numbers, versions.below));
+    }
+
+    private boolean isMaintained(String releaseDate) {
+        if (maintenanceUntil == null) return true;
+        if (releaseDate == null) return !"required".equals(attributes.get(RELEASE_DATE_ATTRIBUTE));
+        return releaseDate.compareTo(maintenanceUntil) <= 0;
     }
 
     /** Compares as if both had zeros at their end. */

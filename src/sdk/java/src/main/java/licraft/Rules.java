@@ -49,6 +49,7 @@ record Rules(Settings settings) {
     }
 
     private Json registration(State s, byte[] csr) {
+        settings.names().noteHost(s);
         return identity(s, "register").with("csr", Crypto.base64(csr), "software_version", settings.version(),
                 "devices", devices().isEmpty() ? null : devices());
     }
@@ -157,6 +158,7 @@ record Rules(Settings settings) {
 
     private void begin(State s, Json body) {
         Json release = s.release(settings);
+        settings.names().noteHost(s);
         overtake(s);
         // A repeat gets the first outcome, also after an update of the product.
         s.open = Json.of("body", body, "release", release);

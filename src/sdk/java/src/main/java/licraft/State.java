@@ -24,6 +24,7 @@ final class State {
 
     String serial; // null in a job, and if an older agent has stored the state
     String login; // the user of the processes that have none configured, or null
+    boolean neverHadHost; // the server has no host name to forget; older agents have not recorded this
     Json key;
     String root; // null until it is pinned
     String account; // the same
@@ -89,6 +90,7 @@ final class State {
         newest = j.number("newest", 0);
         serial = j.text("serial", null);
         login = j.text("login", null);
+        neverHadHost = j.isEmpty() || j.is("never_had_host", true);
         key = j.object("key");
         root = j.text("root", null);
         account = j.text("account", null);
@@ -125,7 +127,7 @@ final class State {
                 "ask_again", askAgain, "limit", limit, "records", records, "records_udi", recordsUdi,
                 "sequence", sequence, "reported", reported, "report_at", reportAt, "signed", signed, "told", told,
                 "returned", returned, "serial", serial, "registered_with", registeredWith, "server", server,
-                "login", login);
+                "login", login, "never_had_host", neverHadHost);
     }
 
     State copy() {

@@ -73,10 +73,20 @@ public record Status(State state, Instant time, Optional<Registration> registrat
         VERSION_NOT_ALLOWED
     }
 
-    /** A count that was not granted. The product can have {@code free} more than it has. */
-    public record Refusal(String tag, long count, String code, String detail, long free) {
+    /**
+     * A count that was not granted. The product can have {@code free} more than it has.
+     *
+     * @param cause empty if the code says it all, or if the server is older than release 0.6.0
+     */
+    public record Refusal(String tag, long count, String code, String detail, long free, Optional<DenialCause> cause) {
+        /** A denial without a cause. */
+        public Refusal(String tag, long count, String code, String detail, long free) {
+            this(tag, count, code, detail, free, Optional.empty());
+        }
+
         static Refusal of(Json j) {
-            return new Refusal(j.text("tag"), j.number("count"), j.text("code"), j.text("detail"), j.number("free", 0));
+            return new Refusal(j.text("tag"), j.number("count"), j.text("code"), j.text("detail"), j.number("free", 0),
+                    DenialCause.of(j.text("code"), j.text("cause", null)));
         }
     }
 

@@ -42,7 +42,9 @@ final class Verdict {
             stopped = Reason.NOT_PROVEN;
         }
         // Overage is not paid for either, but ends with a term that still runs.
-        if (paidUntil <= now && (proof == null || validUntil - paidUntil <= proof.grace)) graceEnds = validUntil;
+        boolean followsTerm = proof == null
+                || validUntil - paidUntil <= proof.grace && !proof.isStopOfRunningTerm(validUntil, now);
+        if (paidUntil <= now && followsTerm) graceEnds = validUntil;
         if (proof != null && settings.requireProof()) validUntil = Math.min(validUntil, proof.expires);
         if (stopped == null && now >= validUntil) stopped = Reason.EXPIRED;
         if (stopped != null) {
@@ -56,12 +58,12 @@ final class Verdict {
         long paid = proof.paidUntil(now);
         long limit = proof.limit(now);
         count = Math.min(count, limit);
-        if (limit == 0 || ends && proof.peak(now - proof.grace, now) == 0) stopped = Reason.EXPIRED;
+        if (limit == 0 || ends && proof.peak(now) == 0) stopped = Reason.EXPIRED;
         beyondPurchase = count > proof.quantity(now);
         attributes = proof.attributes;
         paidUntil = Math.min(paidUntil, paid);
-        if (ends) validUntil = Math.min(validUntil, paid + proof.grace);
-        else if (proof.peak(now, NEVER) == 0) enforceFrom = paid + proof.grace;
+        if (ends) validUntil = Math.min(validUntil, proof.stopAfter(paid));
+        else if (proof.hasEnded(now)) enforceFrom = proof.stopAfter(paid);
     }
 
     /** What to tell the user while the license is in its grace period. */

@@ -1,0 +1,125 @@
+//! The cause of a denial, for a product that shows its own message for each.
+
+use crate::message::RefusedLicense;
+use crate::{AgentError, Core, Now};
+
+/// Why a product gets too few licenses. It refines the code of a denial.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum DenialCause {
+    /// The term has ended or was cancelled.
+    Expired,
+    /// The vendor has suspended the license.
+    Suspended,
+    /// The account never had a term of the license.
+    NotPurchased,
+    /// The license is purchased, but all are in use, reserved, held back or awaited.
+    Busy,
+    /// Any other cause, including those that this agent does not know.
+    Other,
+}
+
+impl DenialCause {
+    /// The value in the protocol and in the status.
+    #[must_use]
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Expired => "expired",
+            Self::Suspended => "suspended",
+            Self::NotPurchased => "not-purchased",
+            Self::Busy => "busy",
+            Self::Other => "other",
+        }
+    }
+
+    fn named(name: &str) -> Self {
+        let known = [Self::Expired, Self::Suspended, Self::NotPurchased, Self::Busy];
+        known.into_iter().find(|cause| cause.as_str() == name).unwrap_or(Self::Other)
+    }
+
+    /// The server sends no cause with these codes, because each has only one.
+    fn implied_by(code: &str) -> Option<Self> {
+        match code {
+            "license-unknown" => Some(Self::NotPurchased),
+            "queued" => Some(Self::Busy),
+            _ => None,
+        }
+    }
+}
+
+impl std::fmt::Display for DenialCause {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.write_str(self.as_str())
+    }
+}
+
+impl RefusedLicense {
+    /// `None` if the code says it all, or if the server is older than release 0.6.0.
+    #[must_use]
+    pub fn denial_cause(&self) -> Option<DenialCause> {
+        DenialCause::implied_by(&self.code).or(self.cause.as_deref().map(DenialCause::named))
+    }
+
+    /// The denial as the status shows it.
+    pub(super) fn with_known_cause(&self) -> Self {
+        Self { cause: self.denial_cause().map(|cause| cause.as_str().into()), ..self.clone() }
+    }
+}
+
+/// Precedes the cause in the title of an error. Callers match [`AgentError`] exhaustively, so it can get neither a
+/// field nor a variant for it.
+const CAUSE_IN_TITLE: &str = " is denied (cause: ";
+
+impl AgentError {
+    /// The error of a checkout that lacks the license `tag`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn denied(code: &str, tag: &str, detail: &str, cause: Option<DenialCause>) -> Self {
+        let title = match cause {
+            Some(cause) => format!("{tag}{CAUSE_IN_TITLE}{cause})"),
+            None => format!("{tag} is denied"),
+        };
+        Self::Refused { code: code.into(), title, detail: detail.into(), number: None }
+    }
+
+    /// Why a license is denied. `None` for other errors, and as [`RefusedLicense::denial_cause`].
+    #[must_use]
+    pub fn denial_cause(&self) -> Option<DenialCause> {
+        let Self::Refused { code, title, .. } = self else { return None };
+        match title.strip_suffix(')').and_then(|title| title.rsplit_once(CAUSE_IN_TITLE)) {
+            Some((_, name)) => Some(DenialCause::named(name)),
+            None => DenialCause::implied_by(code),
+        }
+    }
+}
+
+impl Core {
+    /// Why the product lacks the license `tag`: the server's denial, or the end that the agent itself enforces.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn denial_cause(&self, tag: &str, now: Now) -> Option<DenialCause> {
+        let mut denials = self.record.authorization.iter().flat_map(|last| &last.refused);
+        let cause = denials.find(|denial| denial.tag == tag).and_then(RefusedLicense::denial_cause);
+        let has_expired = self.record.grants(now).any(|grant| grant.license.tag == tag && grant.has_expired());
+        // A suspension ends the terms in the proof, so only the server can tell the two apart.
+        if has_expired && cause != Some(DenialCause::Suspended) {
+            return Some(DenialCause::Expired);
+        }
+        cause
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::DenialCause::*;
+    use super::*;
+
+    #[test]
+    fn an_error_keeps_its_cause_whatever_the_tag() {
+        for cause in [None, Some(Expired), Some(Suspended), Some(NotPurchased), Some(Busy), Some(Other)] {
+            for tag in ["BASE", "BASE is denied (cause: busy)"] {
+                assert_eq!(AgentError::denied("not-enough-licenses", tag, "Why.", cause).denial_cause(), cause);
+            }
+        }
+    }
+}
