@@ -19,7 +19,7 @@ pub use crate::orders::{
     Converted, Effect, Entitle, Exception, FindOrders, Holding, LineRow, NewLine, OldLicense, OrderAction, OrderEvent,
     OrderReply, OrderRequest, OrderRow, QuantityFrom, Quote, Reach, RenewOrder, RenewSubscription, Renewal,
     RenewalRules, Sale, SaleLine, SetCatalog, SetLicense, SetOldLicense, SetPolicy, Subscription, SubscriptionAction,
-    SubscriptionEvent, tag_and_quantity,
+    SubscriptionEvent, SubscriptionItem, SubscriptionState, SubscriptionStatus, tag_and_quantity,
 };
 pub use crate::servers::{MeterSum, OfflineTerms, RegistrationRow, ServerRow, Unmet};
 pub use crate::settings::SettingRow;

@@ -168,3 +168,8 @@ pub fn term_end<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Millis>, D:
 pub fn time<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Millis>, D::Error> {
     refuse_seconds(read_time(from, Moment::start)?)
 }
+
+/// A time counts as its whole day.
+pub fn day<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Day>, D::Error> {
+    Ok(refuse_seconds(read_time(from, |moment| moment.last_day().start())?)?.map(Day::of))
+}

@@ -310,6 +310,8 @@ fn dates(term: &Term) -> String {
     match last_day.as_str() {
         "" => format!("{quantity} from {first_day}, perpetual"),
         _ if term.status() == TermStatus::Expired => format!("{quantity} from {first_day} to {last_day}, expired"),
+        _ if term.status() == TermStatus::Suspended => format!("{quantity} from {first_day} to {last_day}, suspended"),
+        _ if term.final_end => format!("{quantity} from {first_day} to {last_day}, with no grace period"),
         _ => format!("{quantity} from {first_day} to {last_day}"),
     }
 }

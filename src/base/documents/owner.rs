@@ -1,6 +1,7 @@
 //! The customer and the virtual account that a response is for.
 
 use super::{Body, Digest, Response};
+use license::TermEnds;
 use serde::{Deserialize, Serialize};
 
 /// The ids of a customer and a virtual account at central, and their current names.
@@ -27,7 +28,7 @@ impl Owner {
     }
 }
 
-/// A response with the field that it cannot get itself, because callers build it. An older server ignores the field.
+/// A response with the fields that it cannot get itself, because callers build it. An older server ignores them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct WithOwner<T> {
@@ -36,12 +37,17 @@ pub struct WithOwner<T> {
     /// `None` from an older central, and for a closed account.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub owner: Option<Owner>,
+    #[serde(default, skip_serializing_if = "TermEnds::is_empty")]
+    pub term_ends: TermEnds,
+    /// Central has no record of the synchronizations after this sequence number, and asks for their usage records.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lost_after: Option<u64>,
 }
 
 impl<T> WithOwner<T> {
     #[must_use]
-    pub const fn new(response: T, owner: Option<Owner>) -> Self {
-        Self { response, owner }
+    pub const fn new(response: T, owner: Option<Owner>, term_ends: TermEnds) -> Self {
+        Self { response, owner, term_ends, lost_after: None }
     }
 }
 

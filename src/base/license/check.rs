@@ -148,15 +148,19 @@ impl State {
             differs(found, what("substitution"), pool.substitution, lent);
             let short = pool.balance() < 0;
             differs(found, what("out of compliance"), pool.out_of_compliance_since.is_some(), short);
+            let excess = pool.excess.map_or(0, |excess| excess.quantity);
+            differs(found, what("excess"), excess, excess.min(pool.shortage()));
             let owner = self.virtual_account(*va).map(|v| v.account);
             if owner.is_none() || owner != self.license(*license).map(|l| l.account) || pool.is_empty() {
                 found.push(what("it should not exist"));
             }
             let expiring = self.expiring_term(pool).is_some();
+            let ended = self.ended_term(pool).map(|(end, _)| self.ended_alert(pool, end));
             for (kind, expected) in [
                 (AlertKind::InsufficientLicenses, short),
                 (AlertKind::LicensesExpiring, expiring),
-                (AlertKind::LicensesExpired, self.ended_term(pool).is_some()),
+                (AlertKind::LicensesExpired, ended == Some(AlertKind::LicensesExpired)),
+                (AlertKind::LicensesSuspended, ended == Some(AlertKind::LicensesSuspended)),
             ] {
                 let alert = self.pool_alert_key(kind, pool).and_then(|k| self.alert(&k));
                 differs(found, what(kind.as_str()), alert.is_some(), expected);
@@ -166,8 +170,7 @@ impl State {
         for ((va, license), (count, _)) in used {
             found.push(format!("{count} of license {license} are used in virtual account {va} without a pool."));
         }
-        let about_pools = [AlertKind::InsufficientLicenses, AlertKind::LicensesExpiring, AlertKind::LicensesExpired];
-        let kept = self.alerts().filter(|a| about_pools.contains(&a.key.kind)).count();
+        let kept = self.alerts().filter(|a| AlertKind::OF_POOLS.contains(&a.key.kind)).count();
         differs(found, "alerts about licenses", kept, alerts);
     }
 

@@ -107,10 +107,12 @@ pub use history::{
     MAX_FAILED_SIGN_INS, MAX_OLD_AUDIT, MAX_OLD_EVENTS, MAX_SUBJECTS, NewEvent, Severity, Subject, Subjects, Topic,
     is_person,
 };
-pub use metering::{Delivery, MAX_USAGE_RECORDS, REPORT_DAYS, Report, Reporter, SYNC_RECORD_BYTES, Stage, UsageRecord};
+pub use metering::{
+    Delivery, KeptUsage, MAX_USAGE_RECORDS, REPORT_DAYS, Report, Reporter, SYNC_RECORD_BYTES, Stage, UsageRecord,
+};
 pub use pools::{
-    BOUNDARIES_PER_APPLY, LICENSES_EXPIRED_SHOWN, Loan, MAX_USAGE_DAYS, OUTLOOK, Pool, SHORTAGE_GROWTH, UsageDay,
-    UsageHistory, UsageTotal,
+    BOUNDARIES_PER_APPLY, Excess, LICENSES_EXPIRED_SHOWN, Loan, MAX_USAGE_DAYS, OUTLOOK, Pool, SHORTAGE_GROWTH,
+    UsageDay, UsageHistory, UsageTotal,
 };
 pub use previews::{
     AffectedProduct, Allowance, EntitlementChange, Explanation, Finding, Hindrance, Inquiry, RulePreview,
@@ -145,10 +147,10 @@ pub use terms::{
     Billing, Copies, CountedBy, ENFORCE_AFTER, Entitlement, LEASE_SECONDS, License, MAX_ATTRIBUTE_BYTES,
     MAX_ATTRIBUTES, MAX_BORROW_DAYS, MAX_COVERS, MAX_GRACE_DAYS, MAX_LABEL, MAX_LABELS, MAX_LICENSES_PER_ACCOUNT,
     MAX_OPEN_TERMS, MAX_PROOF, MAX_REPORT_DAYS, MAX_TERMS, MAX_TOLERATED, MAX_VERSION_NUMBERS, Meter, OverUse, Period,
-    Policy, Proofs, RENEWAL_GAP, Term, Versions, next_change, quantity_at,
+    Policy, Proofs, RENEWAL_GAP, Term, TermEnd, TermEnds, Versions, next_change, quantity_at,
 };
 pub use tokens::{
     MAX_TOKEN_DAYS, MAX_TOKEN_USES, MAX_TOKENS_PER_VIRTUAL_ACCOUNT, MIN_TOKEN_DAYS, TOKEN_DAYS, TOKEN_USES, Token,
-    TokenRejection,
+    TokenBinding, TokenRejection,
 };
 pub use version::DATA_VERSION;

@@ -86,6 +86,30 @@ impl State {
         self.data_version() >= 10
     }
 
+    /// Whether all nodes know how each term ends, derive a shortage's date from the terms, let borrowing reach into the
+    /// grace period, and can require a release date.
+    #[must_use]
+    pub fn has_term_ends(&self) -> bool {
+        self.data_version() >= 10
+    }
+
+    /// Whether all nodes give a readmitted product the user and the group of its token.
+    #[must_use]
+    pub fn has_lasting_bindings(&self) -> bool {
+        self.data_version() >= 10
+    }
+
+    /// Whether all nodes forget the host names of a product that has opted out.
+    pub(crate) fn has_host_opt_out(&self) -> bool {
+        self.data_version() >= 10
+    }
+
+    /// Whether all nodes keep acknowledged usage records for a restored central.
+    #[must_use]
+    pub fn has_kept_usage(&self) -> bool {
+        self.data_version() >= 10
+    }
+
     /// Whether all nodes support secrets of [`crate::MAX_LONG_SECRET`] bytes.
     #[must_use]
     pub fn has_long_secrets(&self) -> bool {

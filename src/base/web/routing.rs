@@ -37,6 +37,10 @@ pub fn post<T, S: Clone + Send + Sync + 'static>(handler: impl Handler<T, S>) ->
     on(MethodFilter::POST, handler)
 }
 
+pub fn put<T, S: Clone + Send + Sync + 'static>(handler: impl Handler<T, S>) -> MethodRouter<S> {
+    on(MethodFilter::PUT, handler)
+}
+
 pub fn patch<T, S: Clone + Send + Sync + 'static>(handler: impl Handler<T, S>) -> MethodRouter<S> {
     on(MethodFilter::PATCH, handler)
 }

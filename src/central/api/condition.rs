@@ -36,7 +36,7 @@ impl Record {
                 A::Renew(order, _) | A::Change(order, _) | A::Cancel(order, _) => {
                     AdminRequest::ShowOrder { order }.into()
                 }
-                A::Subscription(order, _) => Request::ShowSubscription { order },
+                A::Subscription(order, _) | A::Set(order, _) => Request::ShowSubscription { order },
             },
         })
     }

@@ -23,6 +23,7 @@ pub const EVENT_KINDS: &[&str] = &[
     "order-reactivated",
     "order-suspended",
     "order-resumed",
+    "subscription-changed",
     "term-ended",
     "license-changed",
     "catalog-changed",

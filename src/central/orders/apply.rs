@@ -1,10 +1,13 @@
 //! Carries out a [`Booking`]: the steps that all actions share.
 
 use super::references::repeat;
-use super::{Book, Booking, OrderAction, OrderReply, Sale, book_of, book_with, find_order, find_subscription};
+use super::{
+    Book, Booking, Loss, OrderAction, OrderReply, Place, Sale, SubscriptionAction, book_of, book_with, find_order,
+    find_subscription, subscriber,
+};
 use crate::catalog::{Catalog, load_catalog};
 use crate::fingerprint::fingerprint;
-use crate::refusal::{Result, refused};
+use crate::refusal::{Result, invalid, refused};
 use crate::store::{Change, FormerName, SmartAccount, Snapshot, VirtualAccount};
 use documents::RefusalReason;
 use license::Millis;
@@ -12,17 +15,22 @@ use license::Millis;
 pub fn apply_order(snapshot: &Snapshot, mut booking: Booking, change: &mut Change) -> Result<Box<OrderReply>> {
     let change = if booking.options.dry_run { &mut change.clone() } else { change };
     let identity = identify(snapshot, &mut booking.action)?;
+    let is_final = booking.options.is_final;
+    let digest = if is_final { fingerprint(&(&identity, "final")) } else { fingerprint(&identity) };
     if let Some(reference) = identity.reference()
-        && let Some(repeat) = repeat(snapshot, reference, &booking.action, fingerprint(&identity))?
+        && let Some(repeat) = repeat(snapshot, reference, &booking.action, digest)?
     {
         return Ok(repeat);
     }
-    let (before, named) = find_book(snapshot, &booking.action)?;
+    let mut warnings = Vec::new();
+    let (before, named) = find_book(snapshot, &booking.action, change, &mut warnings)?;
     let mut book = before.clone();
     let mut catalog = load_catalog(snapshot)?;
     let now = change.now;
-    change.now = booking.effective_time(&before, named, change)?;
-    let (index, mut warnings) = book.act(named, booking.action, &mut catalog, change, now)?;
+    change.now = booking.effective_time(&before, named.unwrap_or_default(), change)?;
+    let (index, own_warnings) = book.act(named, booking.action, &mut catalog, change, now)?;
+    warnings.extend(own_warnings);
+    let about_grace = book.settle_grace(&before, (&identity, index), is_final, change)?;
     change.now = now;
     catalog.save(change);
     warnings.extend(book.rule_warnings(&before, &catalog));
@@ -33,8 +41,9 @@ pub fn apply_order(snapshot: &Snapshot, mut booking: Booking, change: &mut Chang
         return Err(refused(RefusalReason::Changed, message));
     }
     let news = book.news(&before).join(" ");
-    book.record_reference(&before, index, &identity, change);
+    book.record_reference(&before, index, (&identity, digest), change);
     book.save(&before, change)?;
+    let has_news = !news.is_empty();
     let done = if news.is_empty() {
         format!("Order {}: nothing to change.", book.orders[index].id())
     } else {
@@ -49,6 +58,17 @@ pub fn apply_order(snapshot: &Snapshot, mut booking: Booking, change: &mut Chang
         book.spell_out_rules(&mut holdings, starts);
         reply.done = book.confirmation(&done, &holdings);
     }
+    if matches!(identity, OrderAction::Set(..)) {
+        reply.repeated = !has_news && quote.warnings.is_empty();
+        let mut holdings = reply.holdings.clone();
+        holdings
+            .iter_mut()
+            .filter(|holding| holding.today > 0)
+            .for_each(|holding| book.spell_out_overage(holding, now));
+        reply.done = book.confirmation(&done, &holdings);
+        reply.add_stops(now);
+    }
+    reply.done.extend(about_grace.map(|text| format!("\n{text}")));
     reply.quote = Some(quote);
     Ok(reply)
 }
@@ -59,7 +79,7 @@ fn identify(snapshot: &Snapshot, action: &mut OrderAction) -> Result<OrderAction
     match action {
         A::Renew(name, _) | A::Change(name, _) | A::Cancel(name, _) => *name = find_order(snapshot, name)?.id(),
         A::Subscription(name, _) => *name = find_subscription(snapshot, name)?.id(),
-        A::Add(_) => {}
+        A::Add(_) | A::Set(..) => {}
     }
     let mut identity = action.clone();
     if let A::Add(Sale { smart_account, virtual_account, virtual_account_id: Some(_), .. }) = &mut identity {
@@ -70,14 +90,24 @@ fn identify(snapshot: &Snapshot, action: &mut OrderAction) -> Result<OrderAction
     Ok(identity)
 }
 
-/// The book that `action` changes, and the index of the order that it names.
-fn find_book(snapshot: &Snapshot, action: &OrderAction) -> Result<(Book, usize)> {
+/// The book that `action` changes, and the index of the order that it names, if that exists.
+fn find_book(
+    snapshot: &Snapshot,
+    action: &OrderAction,
+    change: &mut Change,
+    warnings: &mut Vec<String>,
+) -> Result<(Book, Option<usize>)> {
     use OrderAction as A;
     match action {
-        A::Add(sale) => Ok((book_of(snapshot, buyer_of(snapshot, sale)?)?, 0)),
+        A::Add(sale) => Ok((book_of(snapshot, buyer_of(snapshot, sale)?)?, None)),
         A::Renew(id, _) | A::Change(id, _) | A::Cancel(id, _) | A::Subscription(id, _) => {
             let deleted = || refused(RefusalReason::InUse, format!("the account of order {id} was deleted"));
-            book_with(snapshot, &find_order(snapshot, id)?)?.ok_or_else(deleted)
+            let (book, index) = book_with(snapshot, &find_order(snapshot, id)?)?.ok_or_else(deleted)?;
+            Ok((book, Some(index)))
+        }
+        A::Set(id, state) => {
+            state.check(change.now)?;
+            subscriber(snapshot, id, state, change, warnings)
         }
     }
 }
@@ -86,13 +116,18 @@ impl Book {
     /// Returns the index of the order for the reply, and warnings. In a replay, `real_time` is after `change.now`.
     fn act(
         &mut self,
-        named: usize,
+        existing: Option<usize>,
         action: OrderAction,
         catalog: &mut Catalog,
         change: &mut Change,
         real_time: Millis,
     ) -> Result<(usize, Vec<String>)> {
+        let named = existing.unwrap_or_default();
         let index = match action {
+            OrderAction::Set(id, state) => {
+                let first = existing.unwrap_or_else(|| self.open_subscription(&id, change));
+                return Ok((first, self.set_subscription(first, &state, catalog, change)?));
+            }
             OrderAction::Add(sale) => self.sell(catalog, sale.lines, change)?,
             OrderAction::Renew(_, asked) => self.renew(named, &asked, change)?,
             OrderAction::Change(_, asked) => self.change(named, &asked, change)?,
@@ -103,6 +138,37 @@ impl Book {
             }
         };
         Ok((index, Vec::new()))
+    }
+
+    /// Makes what a cancellation or a change takes away final. Otherwise returns a line that names this option, if a
+    /// grace period follows.
+    fn settle_grace(
+        &mut self,
+        before: &Self,
+        (action, order): (&OrderAction, usize),
+        is_final: bool,
+        change: &Change,
+    ) -> Result<Option<String>> {
+        let (loss, line) = match action {
+            OrderAction::Cancel(_, request) => (Loss::Cancellation, request.line),
+            OrderAction::Change(_, request) => (Loss::Reduction, request.line),
+            OrderAction::Subscription(_, SubscriptionAction::Cancel(request)) => {
+                (Loss::Cancellation, request.event.line)
+            }
+            OrderAction::Subscription(_, SubscriptionAction::Change(request)) => (Loss::Reduction, request.event.line),
+            _ if is_final => return Err(invalid("final", "only a cancellation or a change can be final")),
+            _ => return Ok(None),
+        };
+        let items = self.chosen(order, line)?;
+        if is_final {
+            let losing = items.into_iter().filter(|item| self.make_final(*item, &[loss], change)).count();
+            return Ok((losing == 0).then(|| "Nothing is taken away, so nothing is final.".into()));
+        }
+        let has_grace = |item: &Place| self.policy(&self.line(*item).tag, change.now).grace() > 0;
+        let is_open = items.into_iter().filter(has_grace).any(|item| self.has_new_loss(before, item, loss));
+        let text = "Products keep what ends for its grace period. For a final end, with no grace period, use --final (REST: \
+                    ?final=true).";
+        Ok(is_open.then(|| text.to_owned()))
     }
 }
 

@@ -157,6 +157,7 @@ impl Book {
             history: vec![order_event(change, what)],
             subscription: BTreeMap::new(),
             is_conversion: false,
+            newest_state: None,
         });
         self.orders.len() - 1
     }

@@ -1,7 +1,9 @@
 //! The full form of a request that changes orders. Its JSON extends that of an [`OrderRequest`], so a reference
 //! recognizes a repeat in either form.
 
-use super::{AddOrder, CancelOrder, ChangeOrder, NewLine, OrderRequest, RenewOrder, SubscriptionAction};
+use super::{
+    AddOrder, CancelOrder, ChangeOrder, NewLine, OrderRequest, RenewOrder, SubscriptionAction, SubscriptionState,
+};
 use crate::day::Day;
 use crate::moment;
 use schemars::JsonSchema;
@@ -26,6 +28,9 @@ pub struct BookingOptions {
     pub quote: Option<String>,
     /// For a request that a restore has lost: the day on which it was first made.
     pub ordered_on: Option<Day>,
+    /// For a cancellation or a change: no grace period follows what ends.
+    #[serde(rename = "final", skip_serializing_if = "std::ops::Not::not")]
+    pub is_final: bool,
 }
 
 /// What a [`Booking`] does. The text of a variant names an order, by its id or its reference.
@@ -39,6 +44,8 @@ pub enum OrderAction {
     Cancel(String, CancelOrder),
     /// Acts on the order together with all its renewals.
     Subscription(String, SubscriptionAction),
+    /// Sets the whole state of a subscription. A new reference creates it.
+    Set(String, SubscriptionState),
 }
 
 /// A new order.
@@ -155,6 +162,7 @@ impl OrderAction {
         match self {
             Self::Add(_) => ("order-add", "order-added"),
             Self::Renew(..) | Self::Subscription(_, S::Renew(_)) => ("order-renew", "order-renewed"),
+            Self::Set(..) => ("subscription-set", "subscription-changed"),
             Self::Change(..) | Self::Subscription(_, S::Change(_)) => ("order-change", "order-changed"),
             Self::Cancel(..) | Self::Subscription(_, S::Cancel(_)) => ("order-cancel", "order-cancelled"),
             Self::Subscription(_, S::Reactivate(_)) => ("order-reactivate", "order-reactivated"),
@@ -171,6 +179,8 @@ impl OrderAction {
             | Self::Change(_, ChangeOrder { reference, .. })
             | Self::Cancel(_, CancelOrder { reference, .. }) => reference.as_deref(),
             Self::Subscription(_, action) => action.event().reference.as_deref(),
+            // A repeated state changes nothing anyway.
+            Self::Set(..) => None,
         }
     }
 }

@@ -47,6 +47,12 @@ pub struct LineRow {
     /// The rules that this line has sold, in words.
     #[serde(default)]
     pub rules: Vec<String>,
+    /// It was set with the status `trial`.
+    #[serde(default)]
+    pub trial: bool,
+    /// No grace period follows its last day.
+    #[serde(default)]
+    pub final_end: bool,
 }
 
 impl OrderRow {
@@ -61,6 +67,11 @@ impl LineRow {
     #[must_use]
     pub fn is_open(&self) -> bool {
         matches!(self.status.as_str(), "future" | "active" | "suspended")
+    }
+
+    /// Whether it was cancelled before its first day was over.
+    pub(crate) fn is_void(&self) -> bool {
+        self.cancelled_from.is_some_and(|day| day <= self.first_day)
     }
 
     /// What is still to come. Empty if nothing is.
@@ -103,6 +114,20 @@ pub struct Holding {
     pub rules: Vec<String>,
     pub today: u64,
     pub next_change: Option<QuantityFrom>,
+    /// The day on which products stop if nothing more is ordered, after any grace period. `None`: perpetual, or it has
+    /// no term.
+    #[serde(default)]
+    pub products_stop: Option<Day>,
+}
+
+impl Holding {
+    pub(crate) fn stop_in_words(&self, now: Millis) -> Option<String> {
+        let (tag, day) = (&self.tag, self.products_stop?);
+        Some(match day > Day::of(now) {
+            true => format!("As it stands, products stop using {tag} on {day} (UTC)."),
+            false => format!("Products stop using {tag} as soon as the customer's server has synchronized."),
+        })
+    }
 }
 
 impl fmt::Display for Holding {
@@ -132,6 +157,15 @@ pub struct OrderReply {
     pub quote: Option<Quote>,
 }
 
+impl OrderReply {
+    /// Adds the day on which products stop to the lines for people.
+    pub(super) fn add_stops(&mut self, now: Millis) {
+        for stop in self.holdings.iter().filter_map(|holding| holding.stop_in_words(now)) {
+            self.done.extend(["\n", &stop]);
+        }
+    }
+}
+
 impl OrderRecord {
     pub fn row(&self, now: Millis) -> OrderRow {
         let row = |(number, line): (u64, &OrderLine)| LineRow {
@@ -152,6 +186,8 @@ impl OrderRecord {
             rules: (line.rules.iter().flat_map(|rules| rules.in_words()))
                 .chain(line.next_tag.iter().map(|tag| format!("renews as {tag}")))
                 .collect(),
+            trial: line.is_trial(),
+            final_end: line.is_trial() || line.cancelled.is_some_and(|at| line.final_ends.contains(&at)),
             cancelled_from: line.cancelled.map(Day::of),
             planned: line.steps().filter(|(from, _)| *from > now).chain(line.next_steps()).map(Into::into).collect(),
         };
@@ -170,8 +206,12 @@ impl OrderRecord {
 
 impl Book {
     pub(crate) fn holdings(&self, tags: &[&String], now: Millis) -> Vec<Holding> {
-        let licenses = self.open_licenses(now).into_iter().filter(|license| tags.contains(&&license.tag));
-        let holdings = licenses.map(|license| Holding {
+        let mut licenses = self.licenses(now);
+        licenses.retain(|license| tags.contains(&&license.tag));
+        let stops = self.stops(&licenses, now);
+        licenses.iter_mut().for_each(|license| license.terms.retain(|term| !term.has_ended(now)));
+        let holdings = licenses.into_iter().map(|license| Holding {
+            products_stop: stops.get(&license.tag).copied().map(Day::of),
             today: license.purchased_at(now),
             next_change: license.next_change(now).map(Into::into),
             rules: license.policy.in_words(),
@@ -187,9 +227,15 @@ impl Book {
     pub(crate) fn spell_out_rules(&self, holdings: &mut [Holding], starts: impl Fn(&str) -> Millis) {
         for holding in holdings {
             let policy = self.policy(&holding.tag, starts(&holding.tag));
-            let overage = (policy.over_use == OverUse::Allow).then(|| "over-use: allow (no limit)".to_owned());
             let grace = policy.grace_days.is_none().then(|| format!("grace: {} days", policy.grace() / Millis::DAY));
-            holding.rules = overage.into_iter().chain(policy.in_words()).chain(grace).collect();
+            holding.rules = policy.in_words().into_iter().chain(grace).collect();
+            self.spell_out_overage(holding, starts(&holding.tag));
+        }
+    }
+
+    pub(crate) fn spell_out_overage(&self, holding: &mut Holding, at: Millis) {
+        if self.policy(&holding.tag, at).over_use == OverUse::Allow {
+            holding.rules.insert(0, "over-use: allow (no limit)".to_owned());
         }
     }
 
@@ -259,7 +305,7 @@ pub fn order_reply(snapshot: &Snapshot, order: &OrderRecord, done: &str, now: Mi
 pub fn find_subscription(snapshot: &Snapshot, name: &str) -> Result<OrderRecord> {
     let order = find_order(snapshot, name)?;
     let Some((mut book, index)) = book_with(snapshot, &order)? else { return Ok(order) };
-    let first = book.series(book.line((index, 0))).next().map_or(index, |((first, _), _)| first);
+    let first = order.lines.first().and_then(|line| book.series(line).next()).map_or(index, |((first, _), _)| first);
     Ok(book.orders.swap_remove(first))
 }
 
@@ -268,7 +314,9 @@ pub fn show_order(snapshot: &Snapshot, caller: &Caller, name: &str, now: Millis)
 }
 
 pub fn show_subscription(snapshot: &Snapshot, caller: &Caller, name: &str) -> Result<Box<OrderReply>> {
-    show(snapshot, caller, name, find_subscription(snapshot, name)?, snapshot.now)
+    let mut reply = show(snapshot, caller, name, find_subscription(snapshot, name)?, snapshot.now)?;
+    reply.add_stops(snapshot.now);
+    Ok(reply)
 }
 
 fn show(snapshot: &Snapshot, caller: &Caller, name: &str, order: OrderRecord, now: Millis) -> Result<Box<OrderReply>> {

@@ -1,6 +1,6 @@
 //! The stored orders, and the terms that their lines give.
 
-use super::{Anniversary, ItemState, LineRules};
+use super::{Anniversary, ItemState, LineRules, StateRank};
 use crate::store::key;
 use documents::{BillingKind, Digest, TermTerms};
 use license::Millis;
@@ -29,6 +29,9 @@ pub struct OrderRecord {
     /// The customer got it by converting a legacy license.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_conversion: bool,
+    /// Only in the first order of a subscription: the newest whole state that it was given.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub newest_state: Option<StateRank>,
 }
 
 /// Who did what with an order.
@@ -115,6 +118,22 @@ pub struct OrderLine {
     /// The license that the next renewal sells instead.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next_tag: Option<String>,
+    /// No grace period follows a cancellation, suspension or reduction at one of these times.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub final_ends: BTreeSet<Millis>,
+    /// Only for a term that comes from a whole state.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub kind: Option<TermKind>,
+}
+
+/// What a term is, as far as that decides its grace period.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum TermKind {
+    Trial,
+    Monthly,
+    /// A later state no longer has it. It is void, and does not shorten the grace period of the term before.
+    Withdrawn,
 }
 
 /// A time in which a line gives nothing.
@@ -141,6 +160,8 @@ impl OrderLine {
             pauses: Vec::new(),
             first_tag: None,
             next_tag: None,
+            final_ends: BTreeSet::new(),
+            kind: None,
         }
     }
 
@@ -156,6 +177,10 @@ impl OrderLine {
             self.first_tag.get_or_insert(std::mem::replace(&mut self.tag, tag.to_owned()));
             self.rules = None;
         }
+    }
+
+    pub fn is_trial(&self) -> bool {
+        self.kind == Some(TermKind::Trial)
     }
 
     pub fn is_suspended(&self) -> bool {
@@ -191,6 +216,11 @@ impl OrderLine {
     pub fn continued_from(&self, start: Millis) -> Self {
         let mut line = Self { start, quantity: self.planned_level(start), ..self.clone() };
         line.changes.retain(|(from, _)| *from > start);
+        line.final_ends.retain(|at| *at >= start);
+        // A reduction that was planned for the time before takes effect at its start.
+        if self.next_steps().any(|(from, _)| from <= start && self.final_ends.contains(&from)) {
+            line.final_ends.insert(start);
+        }
         line.pauses.retain(|pause| pause.until.is_none_or(|until| until > start));
         line
     }
@@ -240,6 +270,7 @@ impl OrderLine {
             what += &format!(", not {planned} from {}", at.day());
         }
         self.changes.retain(|(at, _)| *at < from);
+        self.final_ends.retain(|at| *at < from || Some(*at) == self.cancelled);
         if from == self.start {
             self.quantity = quantity;
         } else if self.planned_level(from) != quantity {
@@ -252,6 +283,7 @@ impl OrderLine {
     pub fn cancel(&mut self, from: Millis) -> String {
         if !self.is_over(from) {
             self.cancelled = Some(from);
+            self.final_ends.remove(&from);
         }
         self.cancellation_in_words(from)
     }
@@ -304,6 +336,7 @@ impl OrderLine {
     pub fn in_words(&self, now: Millis) -> String {
         let end = if self.is_void() { self.end } else { self.ends() };
         let until = end.map_or_else(|| "without an end".into(), |end| format!("until {}", end.last_day()));
-        format!("{} of {} from {} {until} ({})", self.level(now), self.tag, self.start.day(), self.billing.as_str())
+        let billing = if self.is_trial() { "trial" } else { self.billing.as_str() };
+        format!("{} of {} from {} {until} ({billing})", self.level(now), self.tag, self.start.day())
     }
 }

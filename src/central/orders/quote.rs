@@ -48,7 +48,7 @@ impl Book {
     pub(super) fn quote(&self, before: &Self, usage: &[TagUsage], mut warnings: Vec<String>, now: Millis) -> Quote {
         let mut moments = BTreeSet::new();
         for ((order, n), line) in self.all_lines() {
-            let old = before.orders.get(order).map(|old| &old.lines[n]);
+            let old = before.orders.get(order).and_then(|old| old.lines.get(n));
             if old.is_some_and(|old| old == line || old.tag == line.tag && old.terms() == line.terms()) {
                 continue;
             }

@@ -78,7 +78,13 @@ impl Book {
     }
 
     /// Records the reference of `action` in all that has happened since `before`. `index` is the order of its reply.
-    pub(super) fn record_reference(&mut self, before: &Self, index: usize, action: &OrderAction, change: &mut Change) {
+    pub(super) fn record_reference(
+        &mut self,
+        before: &Self,
+        index: usize,
+        (action, request): (&OrderAction, Digest),
+        change: &mut Change,
+    ) {
         let Some(reference) = action.reference() else { return };
         if self.news(before).is_empty() {
             self.orders[index].history.push(order_event(change, "nothing to change".into()));
@@ -93,7 +99,7 @@ impl Book {
             order.reference = Some(reference.to_owned());
         }
         let lines = if let OrderAction::Add(sale) = action { Some(fingerprint(&sale.lines)) } else { None };
-        let used = Reference { order: order.number, request: fingerprint(action), lines };
+        let used = Reference { order: order.number, request, lines };
         change.batch.put(&Reference::key(reference), &used);
     }
 }

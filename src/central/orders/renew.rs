@@ -1,6 +1,6 @@
 //! Renews orders. The lines of a subscription form a series, in which no two terms overlap.
 
-use super::{Book, Length, OrderLine, Place, Renewal, RenewalRules, check_line};
+use super::{Book, LONGEST_MONTH, Length, OrderLine, Place, Renewal, RenewalRules, TermKind, check_line};
 use crate::day::Day;
 use crate::refusal::{Result, invalid, refused};
 use crate::store::Change;
@@ -125,6 +125,8 @@ impl Book {
         }
         let anniversary = length.anniversary(start, old.anniversary);
         let mut line = OrderLine { end: Some(end), cancelled: None, anniversary, ..old.continued_from(start) };
+        // A renewal is a payment, so it is no trial.
+        line.kind = old.kind.filter(|kind| *kind == TermKind::Monthly && end <= start.plus(LONGEST_MONTH));
         line.quantity = renewal.order.quantity.unwrap_or(line.quantity);
         check_line(line.quantity, start, Some(end))?;
         line.set_license(old.next_tag.as_ref().unwrap_or(tag));

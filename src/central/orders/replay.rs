@@ -19,7 +19,7 @@ impl Booking {
     pub(super) fn effective_time(&self, book: &Book, order: usize, change: &Change) -> Result<Millis> {
         let has_reference = self.action.reference().is_some();
         let day = match self.options.ordered_on {
-            Some(_) if !has_reference => {
+            Some(_) if !has_reference && !matches!(self.action, OrderAction::Set(..)) => {
                 let message = "a replayed request needs its reference, so that it is carried out once";
                 return Err(invalid("reference", message));
             }
@@ -45,6 +45,7 @@ impl Booking {
             OrderAction::Add(sale) => {
                 sale.lines.iter().filter(|new| new.line.first_day.is_none()).filter_map(|new| new.line.last_day).min()
             }
+            OrderAction::Set(..) => None,
             // A subscription accepts late events at any time, so only the lost days themselves are a sign.
             OrderAction::Subscription(_, action) => {
                 let from = match action {
@@ -64,7 +65,7 @@ impl Booking {
             OrderAction::Change(_, request) => (request.line, false),
             OrderAction::Cancel(_, request) => (request.line, false),
             OrderAction::Renew(_, renewal) => (renewal.order.line, true),
-            OrderAction::Add(_) | OrderAction::Subscription(..) => return None,
+            OrderAction::Add(_) | OrderAction::Subscription(..) | OrderAction::Set(..) => return None,
         };
         let places = book.chosen(order, line).ok()?.into_iter();
         let places = places.map(|place| if is_renewal { book.newest(place) } else { place });

@@ -39,7 +39,7 @@ impl Book {
         Ok(self.add(lines, "adds", change))
     }
 
-    fn last_billing(&self, tag: &str) -> BillingKind {
+    pub(super) fn last_billing(&self, tag: &str) -> BillingKind {
         self.orders
             .iter()
             .flat_map(|order| &order.lines)

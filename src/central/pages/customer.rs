@@ -171,6 +171,7 @@ fn summary(of: &Customer) -> String {
 pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
     let found = named(&app, &viewer, &query(&uri, "name")).await?;
     let verbs = [
+        ("New subscription", super::subscription_state::PATH),
         ("New order", "/orders/new"),
         ("New virtual account", "/accounts/new"),
         ("New user", "/users"),

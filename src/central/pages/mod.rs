@@ -29,6 +29,7 @@ mod servers;
 mod sessions;
 mod settings;
 mod sign_in;
+mod subscription_state;
 mod subscriptions;
 mod two_factor;
 mod values;
@@ -279,6 +280,7 @@ pub fn router(shared: Shared, clock: Clock, tasks: &mut JoinSet<()>) -> Router {
         .route("/orders/renew", get(order_forms::show).merge(post(order_forms::send)))
         .route("/orders/change", get(order_forms::show).merge(post(order_forms::send)))
         .route("/orders/cancel", get(order_forms::show).merge(post(order_forms::send)))
+        .route(subscription_state::PATH, get(order_forms::show).merge(post(order_forms::send)))
         .merge(subscription_forms)
         .route("/orders/show", get(orders::one))
         .route("/orders/changes", get(lists::changes))

@@ -3,6 +3,7 @@
 use super::customer;
 use crate::orders::{Effect, OrderReply};
 use axum::response::Response;
+use license::Millis;
 use web::cell::Cell;
 use web::cells;
 use web::fields::Fields;
@@ -25,7 +26,7 @@ fn row(effect: &Effect, previous: Option<&Effect>) -> Option<Vec<Cell>> {
     has_news.then(|| cells![&effect.tag, effect.from.to_string(), effect.before, effect.after, rules])
 }
 
-pub fn page(mut shell: Shell, preview: &OrderReply, form: Fields) -> Response {
+pub fn page(mut shell: Shell, preview: &OrderReply, form: Fields, now: Millis) -> Response {
     shell.crumb = customer::place(&preview.order.smart_account, &preview.order.virtual_account);
     // The other lines say what the table does.
     shell = shell.lead(preview.done.lines().next());
@@ -41,6 +42,8 @@ pub fn page(mut shell: Shell, preview: &OrderReply, form: Fields) -> Response {
         let columns = [column("License"), column("From"), numbers("Before"), numbers("After"), sentences("Rules")];
         shell = shell.table(Table::small(&columns, rows).empty("No quantity changes."));
     }
+    let stops = preview.holdings.iter().filter_map(|has| has.stop_in_words(now));
+    let form = stops.fold(form, |form, stop| form.says(&stop));
     let says = "Nothing has been changed yet. After you confirm, the customer's server receives the change at its next \
                 synchronization.";
     shell.form(form.says(says)).page()

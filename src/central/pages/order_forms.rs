@@ -2,7 +2,9 @@
 
 use super::orders::{named, page_of};
 use super::values::{confirmed, number, text, value};
-use super::{Answer, App, Viewer, customer, entered, order_confirmation, subscriptions, unexpected};
+use super::{
+    Answer, App, Viewer, customer, entered, order_confirmation, subscription_state, subscriptions, unexpected,
+};
 use crate::api::{AdminReply, AdminRequest};
 use crate::catalog::{Catalog, PolicyChange, load_catalog};
 use crate::customers::Customer;
@@ -19,23 +21,26 @@ use documents::{BillingKind, RefusalReason};
 use license::{MAX_COUNT, MAX_GRACE_DAYS};
 use net::Problem;
 use std::sync::Arc;
-use web::cell::link;
+use web::cell::{Cell, link};
 use web::fields::{Entered, Field, Fields, field, hidden, side_by_side};
 use web::form::{Form, query};
 use web::list::href;
 use web::view::see_other;
 
-/// The fields of all four forms, apart from the lines of a new order. The confirmation carries them along.
+/// The fields of all these forms, apart from the lines of a new order. The confirmation carries them along.
 const NAMES: &str = "smart place reference quantity first last days months years perpetual billing over-use grace \
-                     versions maintenance line from rules at-term-end";
+                     versions maintenance line from rules at-term-end final subscription customer va status ends";
 /// The most lines in the form of a new order, and where its button for one more line sends it.
 const MAX_LINES: usize = 25;
 const ADD_LINE: &str = "/orders/new?add=line";
+/// The form of a subscription has room for this many more licenses.
+const SPARE_LINES: usize = 3;
 /// With a larger catalog, the tag is typed, so that the page stays small.
 pub const MAX_CHOICES: usize = 500;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Action {
+    Set,
     Add,
     Renew,
     Change,
@@ -46,6 +51,7 @@ enum Action {
 impl Action {
     fn of(uri: &Uri) -> Self {
         match uri.path() {
+            subscription_state::PATH => Self::Set,
             "/orders/renew" => Self::Renew,
             "/orders/change" => Self::Change,
             "/orders/cancel" => Self::Cancel,
@@ -55,6 +61,7 @@ impl Action {
 
     const fn button(self) -> &'static str {
         match self {
+            Self::Set => "Save subscription",
             Self::Add => "Place order",
             Self::Renew => "Renew order",
             Self::Change => "Change order",
@@ -86,21 +93,49 @@ fn line_count(form: &Form) -> usize {
     (2..=MAX_LINES).rfind(|line| !form.all(&line_names(*line)[0]).is_empty()).unwrap_or(1)
 }
 
-fn line_fields(line: usize, licenses: &[(String, String)], uri: &Uri) -> [Field; 2] {
+/// The license and the quantity of a line, with these values.
+pub fn item_fields(line: usize, catalog: &Catalog, (wanted, quantity): (String, String)) -> [Field; 2] {
+    let mut licenses: Vec<_> =
+        catalog.licenses().map(|row| (row.tag.clone(), format!("{} ({})", row.name, row.tag))).collect();
+    licenses.sort_by(|a, b| a.1.cmp(&b.1));
     let [tag, count] = line_names(line);
     let number = if line == 1 { String::new() } else { format!(" {line}") };
     let license = field(tag, format!("License{number}"));
-    let count = field(count, format!("Quantity{number}")).number(1, MAX_COUNT, "");
+    let count = field(count, format!("Quantity{number}")).number(1, MAX_COUNT, "").value(quantity);
     let license = match line {
         _ if licenses.len() > MAX_CHOICES => license.hint("Enter its tag."),
-        1 => choice(license, licenses.to_vec(), &query(uri, "tag")),
-        _ => license.select([(String::new(), "None".to_owned())].into_iter().chain(licenses.to_vec())),
+        1 => choice(license, licenses, &wanted),
+        _ => license.select([(String::new(), "None".to_owned())].into_iter().chain(licenses)),
     };
+    let license = license.value(wanted);
     if line > 1 {
         return side_by_side([license, count]);
     }
-    let license = license.value(query(uri, "tag")).hint(link("Add a license to the catalog", "/catalog/edit"));
-    side_by_side([license, count.value(query(uri, "quantity")).required()])
+    side_by_side([license.hint(link("Add a license to the catalog", "/catalog/edit")), count.required()])
+}
+
+/// The tag and the quantity of each line that is filled in.
+pub fn items(form: &Form, catalog: &Catalog) -> Result<Vec<(String, u64)>, Problem> {
+    let mut items = Vec::new();
+    for n in 1..=line_count(form) {
+        let [tag, quantity] = line_names(n).map(|name| form.text(&name));
+        if n > 1 && tag.is_empty() && quantity.is_empty() {
+            continue;
+        }
+        let wrong = |field, why: String| {
+            if n == 1 { Problem::invalid(why).at(field) } else { Problem::invalid(format!("line {n}: {why}")) }
+        };
+        if catalog.get(&tag).is_none() {
+            return Err(wrong("tag", format!("the catalog has no tag {tag:?}; choose a license, or add it there")));
+        }
+        let quantity = quantity.parse().map_err(|_| wrong("quantity", "the quantity must be a whole number".into()))?;
+        items.push((tag, quantity));
+    }
+    Ok(items)
+}
+
+pub fn final_end() -> Field {
+    field("final", "Final: no grace period follows").kind("checkbox")
 }
 
 /// An order for missing licenses ends together with the customer's subscription.
@@ -140,14 +175,12 @@ fn choice(field: Field, values: Vec<(String, String)>, wanted: &str) -> Field {
 fn new_fields(of: &Customer, catalog: &Catalog, uri: &Uri, lines: usize) -> Vec<Field> {
     let place = |va: &str| if va.is_empty() { String::new() } else { format!("{}/{va}", of.name) };
     let places = of.accounts.iter().filter_map(|row| row.virtual_account.clone()).map(|va| (place(&va), va));
-    let mut licenses: Vec<_> =
-        catalog.licenses().map(|row| (row.tag.clone(), format!("{} ({})", row.name, row.tag))).collect();
-    licenses.sort_by(|a, b| a.1.cmp(&b.1));
     let mut fields = vec![
         hidden("smart", &of.name),
         choice(field("place", "Virtual account"), places.collect(), &place(&query(uri, "va"))),
     ];
-    fields.extend((1..=lines).flat_map(|line| line_fields(line, &licenses, uri)));
+    let item = |line| if line == 1 { (query(uri, "tag"), query(uri, "quantity")) } else { Default::default() };
+    fields.extend((1..=lines).flat_map(|line| item_fields(line, catalog, item(line))));
     fields.push(field("first", "First day").kind("date").hint("Leave empty to start now."));
     fields.extend(length());
     fields.extend([
@@ -180,7 +213,7 @@ fn order_form(action: Action, order: &OrderRow, uri: &Uri) -> (String, Fields) {
     let line = field("line", "Line").select(all.into_iter().chain(lines)).value(query(uri, "line"));
     let from = |label| field("from", label).kind("date").hint("Leave empty to apply it now.");
     let (verb, says, own) = match action {
-        Action::Add | Action::Renew | Action::Subscription(_) => (
+        Action::Set | Action::Add | Action::Renew | Action::Subscription(_) => (
             "Renew",
             "The new order starts when this order or its latest renewal expires.",
             length()
@@ -199,13 +232,13 @@ fn order_form(action: Action, order: &OrderRow, uri: &Uri) -> (String, Fields) {
         Action::Change => (
             "Change",
             "Enter a new quantity, a new last day, or both. Renewals are not affected.",
-            vec![quantity(), from("First day with this quantity"), last_day("Last day")],
+            vec![quantity(), from("First day with this quantity"), last_day("Last day"), final_end()],
         ),
         Action::Cancel => (
             "Cancel",
             "Other orders, including renewals, are not affected. Products can keep running during the grace \
              period.",
-            vec![from("First day without the licenses")],
+            vec![from("First day without the licenses"), final_end()],
         ),
     };
     let fields = Fields::new("", "", "Continue", [line].into_iter().chain(own).chain([reference()]));
@@ -219,7 +252,35 @@ fn buyer(uri: &Uri, form: &Form) -> String {
 }
 
 fn back(uri: &Uri, form: &Form) -> String {
-    if Action::of(uri) == Action::Add { customer::page_of(&buyer(uri, form)) } else { page_of(&query(uri, "order")) }
+    match (Action::of(uri), query(uri, "order"), query(uri, "smart")) {
+        (Action::Add, ..) => customer::page_of(&buyer(uri, form)),
+        (Action::Set, order, smart) if order.is_empty() && smart.is_empty() => "/orders".into(),
+        (Action::Set, order, smart) if order.is_empty() => customer::page_of(&smart),
+        (_, order, _) => page_of(&order),
+    }
+}
+
+/// The link to its customer, the title, and the form.
+async fn state_form(app: &App, viewer: &Viewer, uri: &Uri, form: &Form) -> Result<(Cell, (String, Fields)), Response> {
+    let existing =
+        if query(uri, "order").is_empty() { None } else { Some(subscriptions::named(app, viewer, uri).await?) };
+    let known = existing.as_ref().map_or(0, |of| subscription_state::last_lines(of).len());
+    // A line that the form cannot show would be taken for a removed one.
+    if known > MAX_LINES {
+        let why = format!("this form has room for {MAX_LINES} licenses; use `licraft central subscription set`");
+        return Err(viewer
+            .shell("/orders", "Subscription")
+            .entered(entered(Form::default(), Problem::invalid(why)))
+            .page());
+    }
+    let lines = (known + SPARE_LINES).max(line_count(form)).min(MAX_LINES);
+    let fields = subscription_state::fields(existing.as_ref(), &read_catalog(app, viewer).await?, uri, lines);
+    let fields = Fields::new("", "", "Continue", fields);
+    let Some(of) = existing else { return Ok((link("Orders", "/orders"), ("New subscription".into(), fields))) };
+    let title = format!("Subscription {}", of.reference.as_ref().unwrap_or(&of.id));
+    let says = "Enter its whole state. A lower quantity or a removed license takes effect now, with no grace period.";
+    let crumb = customer::place(&of.orders[0].smart_account, &of.orders[0].virtual_account);
+    Ok((crumb, (title, fields.says(&of.to_string()).says(says))))
 }
 
 async fn form_page(app: &App, viewer: &Viewer, uri: &Uri, entered: Entered) -> Answer {
@@ -238,6 +299,7 @@ async fn form_page(app: &App, viewer: &Viewer, uri: &Uri, entered: Entered) -> A
                 .or((lines < MAX_LINES).then_some(("Add a line", ADD_LINE)));
             (link(&smart, &back), (format!("New order for {smart}"), form))
         }
+        Action::Set => state_form(app, viewer, uri, &entered.form).await?,
         Action::Subscription(action) => {
             let subscription = subscriptions::named(app, viewer, uri).await?;
             let first = &subscription.orders[0];
@@ -282,18 +344,7 @@ fn new_order(form: &Form, smart_account: String, catalog: &Catalog) -> Result<Sa
         ..NewLine::default()
     };
     let mut lines = Vec::new();
-    for n in 1..=line_count(form) {
-        let [tag, quantity] = line_names(n).map(|name| form.text(&name));
-        if n > 1 && tag.is_empty() && quantity.is_empty() {
-            continue;
-        }
-        let wrong = |field, why: String| {
-            if n == 1 { Problem::invalid(why).at(field) } else { Problem::invalid(format!("line {n}: {why}")) }
-        };
-        if catalog.get(&tag).is_none() {
-            return Err(wrong("tag", format!("the catalog has no tag {tag:?}; choose a license, or add it there")));
-        }
-        let quantity = quantity.parse().map_err(|_| wrong("quantity", "the quantity must be a whole number".into()))?;
+    for (tag, quantity) in items(form, catalog)? {
         let line = NewLine { tag, quantity, ..shared.clone() };
         lines.push(SaleLine { line, months: number(form, "months")?, years: number(form, "years")? });
     }
@@ -305,6 +356,7 @@ fn request(form: &Form, uri: &Uri, catalog: &Catalog) -> Result<OrderAction, Pro
     let (line, quantity, days) = (number(form, "line")?, number(form, "quantity")?, number(form, "days")?);
     let (from, last_day) = (value::<Day>(form, "from")?, value::<Day>(form, "last")?);
     Ok(match Action::of(uri) {
+        Action::Set => subscription_state::request(form, catalog)?,
         Action::Add => OrderAction::Add(new_order(form, buyer(uri, form), catalog)?),
         Action::Renew => OrderAction::Renew(
             order,
@@ -333,9 +385,12 @@ pub async fn send(State(app): State<Arc<App>>, Extension(viewer): Extension<View
         Err(problem) => return form_page(&app, &viewer, &uri, entered(form, problem)).await,
     };
     let mut shell = viewer.shell("/orders", "Confirm");
+    let options = BookingOptions { is_final: text(&form, "final").is_some(), ..BookingOptions::default() };
+    let booking = Booking { action, options };
     if let Some(key) = text(&form, "confirmed") {
-        let options = BookingOptions { quote: text(&form, "quote"), ..BookingOptions::default() };
-        let request = Box::new(Booking { action: action.clone(), options }.into());
+        let mut confirmed = booking.clone();
+        confirmed.options.quote = text(&form, "quote");
+        let request = Box::new(confirmed.into());
         match app.shared.admin(viewer.caller(), AdminRequest::Once { key, request }).await {
             Ok(AdminReply::Order(reply)) => return Ok(see_other(&page_of(&reply.order.id))),
             Ok(_) => return Err(unexpected()),
@@ -345,7 +400,7 @@ pub async fn send(State(app): State<Arc<App>>, Extension(viewer): Extension<View
             Err(problem) => return form_page(&app, &viewer, &uri, entered(form, problem)).await,
         }
     }
-    let preview = match app.shared.read(|snapshot| preview_order(snapshot, action.into())).await {
+    let preview = match app.shared.read(|snapshot| preview_order(snapshot, booking)).await {
         Ok(preview) => preview,
         Err(problem) => return form_page(&app, &viewer, &uri, entered(form, problem)).await,
     };
@@ -353,5 +408,5 @@ pub async fn send(State(app): State<Arc<App>>, Extension(viewer): Extension<View
     let names = format!("{NAMES} tag {}", more_lines.join(" "));
     let quote = preview.quote.as_ref().map(|quote| quote.id.as_str());
     let fields = confirmed(&form, &names, Action::of(&uri).button(), "", quote).cancel(&back(&uri, &form));
-    Ok(order_confirmation::page(shell, &preview, fields))
+    Ok(order_confirmation::page(shell, &preview, fields, viewer.now))
 }

@@ -1,7 +1,7 @@
 //! The order book, and the page of one order.
 
 use super::accounts::customer;
-use super::{Answer, App, Viewer, subscriptions};
+use super::{Answer, App, Viewer, subscription_state, subscriptions};
 use crate::caller::Caller;
 use crate::orders::{FindOrders, LineRow, OrderReply, OrderRow, list_order_lines, order_book, show_order};
 use crate::store::{Page, Snapshot, WithDetails};
@@ -36,11 +36,13 @@ pub fn frame(viewer: &Viewer, here: &str) -> Shell {
     let mut shell = viewer.shell("/orders", "Orders");
     shell.tabs =
         [("/orders", "Order Book"), ("/orders/changes", "Changes")].map(|(to, text)| super::tab(to, text, here)).into();
-    shell.verbs(viewer.is_operator().then(|| Verb::link("New order", "/orders/new")))
+    let verbs = [Verb::link("New subscription", subscription_state::PATH), Verb::link("New order", "/orders/new")];
+    shell.verbs(verbs.into_iter().filter(|_| viewer.is_operator()))
 }
 
 pub fn line_cells(line: &LineRow) -> Vec<Cell> {
     let status = match line.status.as_str() {
+        "active" if line.trial => Badge(Tone::Good, "Trial"),
         "active" => Badge(Tone::Good, "Active"),
         "future" => Badge(Tone::Plain, "Future"),
         "cancelled" => Badge(Tone::Warn, "Cancelled"),

@@ -1,8 +1,8 @@
 //! The forms that act on a subscription as a whole, and its section on the page of an order.
 
-use super::order_forms::{MAX_CHOICES, last_day, length, quantity, reference, renewal_rules};
+use super::order_forms::{MAX_CHOICES, final_end, last_day, length, quantity, reference, renewal_rules};
 use super::values::{number, text, value};
-use super::{App, Viewer};
+use super::{App, Viewer, subscription_state};
 use crate::catalog::Catalog;
 use crate::day::Day;
 use crate::orders::{
@@ -131,10 +131,11 @@ impl Action {
     }
 }
 
-fn when(label: &str) -> [Field; 2] {
+fn when(label: &str) -> [Field; 3] {
     [
         field("from", label).kind("date").hint("Leave empty to apply it now."),
         field("at-term-end", "Or at the end of the term").kind("checkbox"),
+        final_end(),
     ]
 }
 
@@ -158,6 +159,12 @@ pub async fn named(app: &App, viewer: &Viewer, uri: &Uri) -> Result<Subscription
 pub fn section(shell: Shell, of: &Subscription, offers_actions: bool) -> Shell {
     let actions = Action::ALL.into_iter().filter(|action| offers_actions && action.is_offered(of));
     let links = actions.map(|action| link(action.button(), href(action.path(), [("order", of.id.as_str())])));
-    let actions = offers_actions.then(|| ("All terms", Cell::joined(links, " · ")));
-    shell.heading("Subscription").facts([("Status", Cell::from(of.to_string()))].into_iter().chain(actions))
+    let actions = offers_actions.then(|| ("Single steps", Cell::joined(links, " · ")));
+    let edit =
+        offers_actions.then(|| link("Edit subscription", href(subscription_state::PATH, [("order", of.id.as_str())])));
+    let stops = of.holdings.iter().filter_map(|has| Some(Cell::from(format!("{} on {}", has.tag, has.products_stop?))));
+    let stops: Vec<_> = stops.collect();
+    let stops = (!stops.is_empty()).then(|| ("Products stop", Cell::joined(stops, " · ")));
+    let status = ("Status", Cell::from(of.to_string()).and(edit));
+    shell.heading("Subscription").facts([status].into_iter().chain(stops).chain(actions))
 }

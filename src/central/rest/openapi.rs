@@ -16,7 +16,10 @@ const JSON: &str = "application/json";
 const MEANINGS: &[(&str, &str)] = &[
     ("customer", "The id of a customer."),
     ("order", "The id or the reference of an order."),
-    ("subscription", "The reference or the id of its first order."),
+    (
+        "subscription",
+        "Your ID of the subscription, which is the reference of its first order; or the id of that order.",
+    ),
     ("external_id", "Only the customer with exactly this external id."),
     ("status", "`VALUE=sell` or `VALUE=skip`, for the rows with this status."),
     ("namesakes", "Whether rows with one name and different email addresses are different customers."),
@@ -28,6 +31,7 @@ const MEANINGS: &[(&str, &str)] = &[
     ("dry_run", "Gives the preview, and changes nothing."),
     ("quote", "The id of the quote of a dry run. The request is refused with 412 if its result would differ."),
     ("ordered_on", "To replay a request that a restore of central has lost: the day on which it was first made."),
+    ("final", "No grace period follows what this request takes away."),
     ("Licraft-Warning", "Says that a repeated response lacks newer orders."),
     ("similar", "What to do with a row that resembles an existing order."),
     ("encoding", "Of a file that is not Unicode, such as `windows-1252`."),
@@ -66,6 +70,7 @@ pub fn document(groups: &[Group]) -> Value {
             let method = match route.description.method {
                 Method::Get => "get",
                 Method::Post => "post",
+                Method::Put => "put",
                 Method::Patch => "patch",
                 Method::Delete => "delete",
             };

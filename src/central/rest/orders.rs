@@ -4,11 +4,13 @@ use super::call::{Answer, Call, Sent, body};
 use super::list::List;
 use super::route::Kind::{IfMatch, Paged, Plain, Tagged};
 use super::route::Presence::{Optional, Required};
-use super::route::{Body, Description, Group, Presence, Route, get, post};
+use super::route::{Body, Description, Group, Presence, Route, get, post, put};
 use super::{Named, Wanted, invalid, read};
 use crate::api::{AdminReply, AdminRequest, Reply, Request, SalesRequest};
 use crate::customers::RENEWAL_DAYS;
-use crate::orders::{Booking, BookingOptions, FindOrders, OrderAction, Subscription, SubscriptionAction};
+use crate::orders::{
+    Booking, BookingOptions, FindOrders, OrderAction, Subscription, SubscriptionAction, SubscriptionState,
+};
 use axum::Json;
 use axum::extract::Query;
 use axum::response::IntoResponse;
@@ -20,6 +22,9 @@ use serde_json::{Value, json};
 
 /// The default `limit` of orders.
 const LIMIT: usize = 100;
+const BOOKING: &str = "dry_run?:boolean quote? ordered_on?:day";
+/// The query of a booking that can take licenses away.
+const ENDING: &str = "dry_run?:boolean quote? ordered_on?:day final?:boolean";
 const ORDER: &str = "order:Order";
 const SUBSCRIPTION: &str = "subscription:Subscription";
 
@@ -32,8 +37,8 @@ pub fn group() -> Group {
         post("/orders", "Add an order", ORDER).book(Required, |(), sale| A::Add(sale)),
         get("/orders/{order}", "Show an order", ORDER).ask(Tagged, |order| AdminRequest::ShowOrder { order }),
         post("/orders/{order}/renew", "Renew an order", ORDER).book(Required, A::Renew),
-        post("/orders/{order}/change", "Change an order", ORDER).book(Required, A::Change),
-        post("/orders/{order}/cancel", "Cancel an order", ORDER).book(Optional, A::Cancel),
+        post("/orders/{order}/change", "Change an order", ORDER).query(ENDING).book(Required, A::Change),
+        post("/orders/{order}/cancel", "Cancel an order", ORDER).query(ENDING).book(Optional, A::Cancel),
         get("/order-book", "List orders", "order-book:[Order]")
             .query("smart_account? virtual_account? license? before?")
             .handle(Paged, order_book),
@@ -46,9 +51,16 @@ pub fn subscriptions() -> Group {
     use SubscriptionAction as A;
     let routes = vec![
         get("/subscriptions/{subscription}", "Show a subscription", SUBSCRIPTION).handle(Tagged, show_subscription),
+        put("/subscriptions/{subscription}", "Set a subscription", SUBSCRIPTION)
+            .with_booking::<SubscriptionState>(Required)
+            .handle(IfMatch, set_subscription),
         post("/subscriptions/{subscription}/renew", "Renew a subscription", SUBSCRIPTION).act(Required, A::Renew),
-        post("/subscriptions/{subscription}/change", "Change a subscription", SUBSCRIPTION).act(Required, A::Change),
-        post("/subscriptions/{subscription}/cancel", "Cancel a subscription", SUBSCRIPTION).act(Optional, A::Cancel),
+        post("/subscriptions/{subscription}/change", "Change a subscription", SUBSCRIPTION)
+            .query(ENDING)
+            .act(Required, A::Change),
+        post("/subscriptions/{subscription}/cancel", "Cancel a subscription", SUBSCRIPTION)
+            .query(ENDING)
+            .act(Optional, A::Cancel),
         post("/subscriptions/{subscription}/reactivate", "Withdraw a cancellation", SUBSCRIPTION)
             .act(Optional, A::Reactivate),
         post("/subscriptions/{subscription}/suspend", "Suspend a subscription", SUBSCRIPTION).act(Optional, A::Suspend),
@@ -59,8 +71,8 @@ pub fn subscriptions() -> Group {
 
 impl Description {
     fn with_booking<B: JsonSchema>(self, presence: Presence) -> Self {
-        self.query("dry_run?:boolean quote? ordered_on?:day")
-            .body(Body::Json(SchemaGenerator::subschema_for::<B>, presence))
+        let query = if self.query.is_empty() { BOOKING } else { self.query };
+        self.query(query).body(Body::Json(SchemaGenerator::subschema_for::<B>, presence))
     }
 
     /// Books a change of one order.
@@ -114,6 +126,11 @@ fn as_subscription(reply: Reply) -> Value {
         Reply::Admin(AdminReply::Order(first)) => json!({ "subscription": Subscription::from(*first) }),
         reply => body(&reply),
     }
+}
+
+async fn set_subscription(call: Call, options: Options, path: Named<String>, Sent(sent): Sent) -> Answer {
+    let action = OrderAction::Set(path.map_err(invalid)?.0, read(&sent)?);
+    Ok(Json(as_subscription(book(call, options, action).await?)).into_response())
 }
 
 async fn show_subscription(call: Call, path: Named<String>) -> Answer {

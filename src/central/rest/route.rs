@@ -29,6 +29,7 @@ pub struct Route {
 pub enum Method {
     Get,
     Post,
+    Put,
     Patch,
     Delete,
 }
@@ -87,6 +88,10 @@ pub fn post(path: &'static str, summary: &'static str, response: &'static str) -
     Description { method: Method::Post, ..get(path, summary, response) }
 }
 
+pub fn put(path: &'static str, summary: &'static str, response: &'static str) -> Description {
+    Description { method: Method::Put, ..get(path, summary, response) }
+}
+
 pub fn patch(path: &'static str, summary: &'static str, response: &'static str) -> Description {
     Description { method: Method::Patch, ..get(path, summary, response) }
 }
@@ -134,6 +139,7 @@ impl Description {
         let handler = match self.method {
             Method::Get => web::routing::get(handler),
             Method::Post => web::routing::post(handler),
+            Method::Put => web::routing::put(handler),
             Method::Patch => web::routing::patch(handler),
             Method::Delete => web::routing::delete(handler),
         };

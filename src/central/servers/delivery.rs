@@ -5,7 +5,9 @@ use crate::orders::{Book, ROOM, to_json};
 use crate::refusal::Result;
 use crate::store::Snapshot;
 use documents::{LicenseTerms, TermTerms, WITH_TIME_RULES};
-use license::{AUTHORIZATION_LIFE, Billing, MAX_COUNT, MAX_OPEN_TERMS, MAX_TERMS, Millis, Policy, Proofs, Term};
+use license::{
+    AUTHORIZATION_LIFE, Billing, MAX_COUNT, MAX_OPEN_TERMS, MAX_TERMS, Millis, Policy, Proofs, Term, TermEnd, TermEnds,
+};
 use pki::ca;
 use pki::jws::{Header, Jws};
 use serde::Serialize;
@@ -27,7 +29,7 @@ struct Proof<'a> {
     tag: &'a str,
     issued: Millis,
     expires: Millis,
-    policy: &'a Policy,
+    policy: Policy,
     terms: Vec<Span>,
     /// When `policy` changes next. Products ignore it; the server tells its administrator to synchronize then.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -39,11 +41,32 @@ struct Span {
     quantity: u64,
     start: Millis,
     end: Option<Millis>,
+    /// See [`TermEnd::grace_until`].
+    #[serde(skip_serializing_if = "Option::is_none")]
+    grace_until: Option<Millis>,
+}
+
+impl Span {
+    fn of(term: &TermTerms, ends: &[TermEnd]) -> Self {
+        let term = Term::from(term);
+        let grace_until = TermEnd::of(&term, ends).and_then(|end| end.grace_until);
+        Self { quantity: term.quantity, start: term.start, end: term.end, grace_until }
+    }
+
+    fn in_force(&self, at: Millis) -> bool {
+        self.start <= at && self.end.is_none_or(|end| at < end)
+    }
+}
+
+/// The later one of two limits. `None` is no limit.
+fn later_limit(one: Option<Millis>, other: Option<Millis>) -> Option<Millis> {
+    one.zip(other).map(|(one, other)| one.max(other))
 }
 
 #[derive(Default)]
 pub struct Delivery {
     pub licenses: Vec<LicenseTerms>,
+    pub term_ends: TermEnds,
     pub proofs: Proofs,
     /// The offline period after a response file, if the vendor has set none.
     pub file_days: Option<u64>,
@@ -51,10 +74,12 @@ pub struct Delivery {
 
 /// The licenses and proofs for the account whose CA has the certificate `ca_cert`.
 pub fn deliver(snapshot: &Snapshot, book: &Book, ca_cert: &[u8], sender: &Sender, now: Millis) -> Result<Delivery> {
+    let book = &*book.for_delivery();
     let all = book.licenses(now);
+    let ends = book.term_ends(&all, now);
     let covers_paid_terms = sender.by_file && book.account.offline_days.is_none();
     let changes = policy_changes(book, &all, now);
-    let claims = |account, most| claims(book, (&all, &changes), account, (most, covers_paid_terms), now);
+    let claims = |account, most| claims(book, (&all, &changes), &ends, account, (most, covers_paid_terms), now);
     let file_days = paid_days(book, (&all, &changes), now).filter(|_| covers_paid_terms);
     // A CA from `37524fa` names no account, so products would take any proof for a forged one.
     let account = ca::uris(ca_cert)?.into_iter().find(|uri| uri.starts_with(ca::ACCOUNT_URI));
@@ -63,13 +88,14 @@ pub fn deliver(snapshot: &Snapshot, book: &Book, ca_cert: &[u8], sender: &Sender
     for (ended, spans) in DETAIL {
         let claims = account.as_deref().map(|account| claims(account, spans)).unwrap_or_default();
         let (licenses, proofs) = (for_server(&all, ended, room, now), sign_proofs(snapshot, &claims)?);
-        if to_json(&(&licenses, &proofs)).len() <= ROOM {
-            return Ok(Delivery { licenses, proofs, file_days });
+        let term_ends = book.term_ends(&licenses, now);
+        if to_json(&(&licenses, &term_ends, &proofs)).len() <= ROOM {
+            return Ok(Delivery { licenses, term_ends, proofs, file_days });
         }
     }
     // Only terms from before the check of the size can cause this. They must still reach the server.
     tracing::error!(account = book.customer(), "too many licenses and terms: the response has no room for proofs");
-    Ok(Delivery { licenses: open, proofs: Proofs::default(), file_days })
+    Ok(Delivery { term_ends: book.term_ends(&open, now), licenses: open, proofs: Proofs::default(), file_days })
 }
 
 /// An answer from the last day before the next synchronization must be provable to its end.
@@ -92,6 +118,7 @@ fn paid_days(book: &Book, (all, changes): Licenses<'_>, now: Millis) -> Option<u
 fn claims<'a>(
     book: &Book,
     (all, changes): Licenses<'a>,
+    ends: &TermEnds,
     account: &'a str,
     (most, covers_paid_terms): (usize, bool),
     now: Millis,
@@ -104,8 +131,8 @@ fn claims<'a>(
     };
     let proof = |LicenseTerms { tag, policy, .. }: &'a LicenseTerms| {
         let covers = book.with_covers(tag);
-        let terms = all.iter().filter(|other| covers.contains(&other.tag.as_str())).flat_map(|other| &other.terms);
-        let terms: Vec<_> = terms.map(Term::from).collect();
+        let serving = || all.iter().filter(|other| covers.contains(&other.tag.as_str()));
+        let terms: Vec<_> = serving().flat_map(|other| &other.terms).map(Term::from).collect();
         let PolicyChanges { next: rules_change, withdrawal, .. } =
             changes.get(tag.as_str()).copied().unwrap_or_default();
         let life = normal_life(book, policy);
@@ -116,9 +143,29 @@ fn claims<'a>(
         };
         let expires = terms.iter().map(end).fold(now.plus(life), Millis::max);
         let since = Millis(now.0.saturating_sub(policy.grace()));
-        Proof { account, tag, issued: now, expires, policy, terms: spans(terms, (since, expires), most), rules_change }
+        let own = serving().flat_map(|other| {
+            let ends = ends.get(&other.tag).map(Vec::as_slice).unwrap_or_default();
+            other.terms.iter().map(move |term| Span::of(term, ends))
+        });
+        let terms = spans(own.collect(), (since, expires), most);
+        Proof { account, tag, issued: now, expires, policy: for_products(policy, &terms, now), terms, rules_change }
     };
     all.iter().map(proof).collect()
+}
+
+/// SDKs up to release 0.5 know only the policy's grace period, so it is no longer than the longest one that a term still
+/// has. A policy that takes no license away stays as it is, because setting a grace period would change that.
+fn for_products(policy: &Policy, terms: &[Span], now: Millis) -> Policy {
+    if !policy.ends() || terms.iter().all(|term| term.grace_until.is_none()) {
+        return policy.clone();
+    }
+    let grace = |term: &Span| {
+        let end = term.end?;
+        let grace = term.grace_until.map_or(u64::MAX, |until| until.0.saturating_sub(end.0)).min(policy.grace());
+        (now < end.plus(grace)).then_some(grace)
+    };
+    let longest = terms.iter().filter_map(grace).max().unwrap_or(0);
+    Policy { grace_days: Some(longest.div_ceil(Millis::DAY)), ..policy.clone() }
 }
 
 fn sign_proofs(snapshot: &Snapshot, claims: &[Proof<'_>]) -> Result<Proofs> {
@@ -178,31 +225,40 @@ fn for_server(all: &[LicenseTerms], most_ended: usize, room: usize, now: Millis)
 }
 
 /// At most `most` terms that never give less than `terms` in the time for which a proof matters.
-fn spans(mut terms: Vec<Term>, (since, until): (Millis, Millis), most: usize) -> Vec<Span> {
+fn spans(mut terms: Vec<Span>, (since, until): (Millis, Millis), most: usize) -> Vec<Span> {
     // The last end before that time tells a product since when nothing is paid.
     let last_end = terms.iter().filter_map(|term| term.end).filter(|end| *end <= since).max();
     terms.retain(|term| term.end.is_none() || term.end >= last_end);
     if terms.len() <= most {
-        return terms.iter().map(|term| Span { quantity: term.quantity, start: term.start, end: term.end }).collect();
+        return terms;
     }
     let edges: BTreeSet<Millis> = terms.iter().flat_map(|term| [Some(term.start), term.end]).flatten().collect();
     let ends = edges.iter().copied().skip(1).map(Some).chain([None]);
     let steps = edges.iter().zip(ends);
-    let steps = steps.map(|(&start, end)| Span { quantity: license::quantity_at(&terms, start), start, end });
+    let steps = steps.map(|(&start, end)| {
+        let running = || terms.iter().filter(move |term| term.in_force(start));
+        let grace_until = running().map(|term| term.grace_until).reduce(later_limit).flatten();
+        Span { quantity: running().map(|term| term.quantity).sum(), start, end, grace_until }
+    });
     let mut spans: Vec<_> = steps.filter(|span| span.quantity > 0).collect();
     let worth = |span: Span| {
         let length = span.end.unwrap_or(until).min(until).0.saturating_sub(span.start.max(since).0);
         u128::from(length) * u128::from(span.quantity)
     };
-    let joined = |a: Span, b: Span| Span { quantity: a.quantity.max(b.quantity), start: a.start, end: b.end };
+    let joined = |a: Span, b: Span| Span {
+        quantity: a.quantity.max(b.quantity),
+        start: a.start,
+        end: b.end,
+        grace_until: later_limit(a.grace_until, b.grace_until),
+    };
     // Join the neighbours that give away the least. A perpetual span stays apart, or a subscription would never end.
     let gift = |a: Span, b: Span| worth(joined(a, b)) - worth(a) - worth(b);
     while spans.len() > most
         && let Some(n) =
             (1..spans.len()).rev().filter(|n| spans[*n].end.is_some()).min_by_key(|n| gift(spans[n - 1], spans[*n]))
     {
-        let later = spans.remove(n);
-        spans[n - 1] = joined(spans[n - 1], later);
+        let next = spans.remove(n);
+        spans[n - 1] = joined(spans[n - 1], next);
     }
     spans
 }

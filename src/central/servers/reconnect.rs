@@ -108,7 +108,7 @@ fn account_id(ca_cert: &Der, change: &mut Change) -> Result<u64> {
     Ok(id)
 }
 
-/// The account as it describes itself. Its chain of synchronizations starts with this request.
+/// The account as it describes itself. Central knows none of its synchronizations yet.
 fn claimed_account(
     id: u64,
     request: &Verified<SyncRequest>,
@@ -130,7 +130,7 @@ fn claimed_account(
         former_signers: Vec::new(),
         line: Line {
             life: body.life,
-            seq: body.seq,
+            seq: 0,
             request: request.digest,
             response: Digest::default(),
             previous: body.previous,
@@ -214,5 +214,6 @@ fn inherit(snapshot: &Snapshot, account: &mut AccountRecord, body: &SyncRequest,
     known.go_on_with(account.signer_key.clone());
     account.former_signers = known.former_signers;
     account.registered = known.registered;
+    account.line = known.line;
     Ok(())
 }

@@ -106,7 +106,8 @@ fn certify_registration(
     let (certificate, delegate) =
         issue_server_certificate(snapshot, &body.server, sender, body.certificate.as_ref(), change)?;
     let book = book_of(snapshot, virtual_account)?;
-    let Delivery { licenses: entitlements, proofs, file_days } = deliver(snapshot, &book, &chain[0], sender, now)?;
+    let Delivery { licenses: entitlements, term_ends, proofs, file_days } =
+        deliver(snapshot, &book, &chain[0], sender, now)?;
     let response = RegistrationResponse {
         version: documents::version_for(&entitlements),
         request: request.digest,
@@ -126,7 +127,7 @@ fn certify_registration(
         (book.account.id, body.virtual_account.clone()),
         book.account.offline_days.or(file_days),
     );
-    let response = documents::text(&WithOwner::new(response, Some(owner)));
+    let response = documents::text(&WithOwner::new(response, Some(owner), term_ends));
     let signed = sign::<RegistrationResponse>(snapshot, &response)?;
     let record = new_account(request, id, &chain, &response, now);
     change.batch.put(&AccountRecord::key(&body.server, &body.account), &record);

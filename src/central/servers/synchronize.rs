@@ -88,7 +88,7 @@ pub fn take_sync(
         let offline_days = book.account.offline_days.or(delivered.file_days);
         owner = Some(Owner::new((customer.id, customer.name), (book.account.id, book.account.name), offline_days));
     }
-    let Delivery { licenses: entitlements, proofs, file_days } = delivered;
+    let Delivery { licenses: entitlements, proofs, file_days, term_ends } = delivered;
     server.answered(&account.name, file_days, now);
     change.batch.put(&ServerRecord::key(&server.uid), &server);
     let response = SyncResponse {
@@ -105,7 +105,9 @@ pub fn take_sync(
         proofs,
         time: now.0,
     };
-    let response = documents::text(&WithOwner::new(response, owner));
+    let mut response = WithOwner::new(response, owner, term_ends);
+    response.lost_after = lost_after(&account.line, body);
+    let response = documents::text(&response);
     let signed = sign::<SyncResponse>(snapshot, &response)?;
     change.batch.put_bytes(&AccountRecord::sync_blob(&account.server, &account.name), signed.clone());
     account.line = Line {
@@ -129,6 +131,17 @@ pub fn take_sync(
     }
     change.batch.put(&AccountRecord::key(&account.server, &account.name), &account);
     Ok(signed)
+}
+
+/// The last synchronization that central knows, if the server has applied a response that central does not know. That
+/// happens after a restore. The server then repeats the later usage records, and those that central has count once.
+fn lost_after(line: &Line, request: &SyncRequest) -> Option<u64> {
+    if request.previous == line.response {
+        return None;
+    }
+    // A restored server uses sequence numbers again.
+    let has_same_numbers = request.life.restore_mark() == line.life.restore_mark();
+    Some(if has_same_numbers { line.seq } else { 0 })
 }
 
 pub fn stored(snapshot: &Snapshot, blob: &str) -> Result<Vec<u8>> {

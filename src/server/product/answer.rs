@@ -10,7 +10,7 @@ use agent::message::{
 use agent::renewal::SeatKey;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as B64;
-use license::{Authorization, Cause, Denial, Digest32, License, Millis, Outcome, Reason, Refusal, State};
+use license::{Authorization, Denial, Digest32, License, Millis, Outcome, Reason, Refusal, State};
 use net::Problem;
 use pki::sha256;
 
@@ -134,10 +134,9 @@ pub(super) fn authorized<'a>(
         paid_until: l.paid_until.map(|until| until.0),
         valid_until: l.valid_until.map(|until| until.0),
     });
+    let known = state.instance(authorization.instance);
     let detail = |denied: &license::RefusedLicense| {
-        state
-            .instance(authorization.instance)
-            .map_or_else(|| denied.to_string(), |known| state.denial_text(known, denied))
+        known.map_or_else(|| denied.to_string(), |known| state.denial_text(known, denied))
     };
     let refused = authorization.refused.iter().map(|refused| RefusedLicense {
         tag: refused.tag.clone(),
@@ -149,11 +148,7 @@ pub(super) fn authorized<'a>(
         } else {
             None
         },
-        cause: match refused.reason {
-            Denial::Unavailable { cause: Cause::Ended(_) | Cause::GraceOver, .. } => Some("expired".into()),
-            reason if reason.is_shortage() => Some("other".into()),
-            _ => None,
-        },
+        cause: known.and_then(|known| state.denial_cause(known, refused)).map(Into::into),
     });
     let place =
         |one: &license::RefusedLicense| if let Denial::Queued { place } = one.reason { Some(place) } else { None };

@@ -1,11 +1,14 @@
 //! The keys of the accounts, which sign answers and issue ID certificates. Each is decrypted once and then kept.
 
+use super::binding;
 use agent::message::{ANSWER_TYP, thumbprint};
 use agent::renewal::SeatKey;
 use arc_swap::ArcSwap;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as B64;
-use license::{Account, AccountId, AccountKeys, AccountStatus, IdCertificate, Instance, InstanceId, Millis, State};
+use license::{
+    Account, AccountId, AccountKeys, AccountStatus, IdCertificate, Instance, InstanceId, Millis, State, TokenBinding,
+};
 use pki::ca::{Authority, Leaf, Purpose, certificate_key, uris};
 use pki::jws::{Algorithm, Header, PublicKey, SigningKey};
 use pki::seal::Sealer;
@@ -104,15 +107,19 @@ impl AccountSigner {
         &self,
         instance: InstanceId,
         job: bool,
+        binding: &TokenBinding,
         key: &PublicKey,
         record: &IdCertificate,
         crl: Option<String>,
     ) -> Result<Vec<u8>, PkiError> {
+        let mut uris = vec![format!("{INSTANCE_URI}{instance}")];
+        // A job is never readmitted, so it needs no binding.
+        uris.extend(if job { vec![JOB_URI.into()] } else { binding::to_uris(binding) });
         let leaf = Leaf {
             common_name: format!("instance {instance}"),
             purpose: Purpose::Client,
             hosts: Vec::new(),
-            uris: [format!("{INSTANCE_URI}{instance}")].into_iter().chain(job.then(|| JOB_URI.into())).collect(),
+            uris,
             crl,
             serial: record.serial,
             not_before: record.not_before,

@@ -5,6 +5,7 @@
 //! renewed without a command, after a quorum has confirmed that this node leads.
 
 mod answer;
+mod binding;
 mod code;
 mod context;
 mod copies;

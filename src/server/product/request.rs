@@ -170,7 +170,9 @@ pub(super) fn extensions(
     let separately = has_backfill && kind == RequestType::Authorize && flag("separately", members.separately)?;
     let enforce = flag("enforce", members.enforce)?;
     payload.ignored.retain(|ignored| ignored != "host");
-    Ok(Extensions { separately, enforce, host: members.host.filter(|host| !host.trim().is_empty()) })
+    // An empty host is an opt-out. White space says nothing.
+    let host = members.host.filter(|host| host.is_empty() || !host.trim().is_empty());
+    Ok(Extensions { separately, enforce, host })
 }
 
 /// Ignores the members that only other types of requests have. A later version may add them to this type.

@@ -1,6 +1,7 @@
 //! Carries out the requests of products: checks them, commits one command, and signs the answer.
 
 use super::answer::{Attributed, Signed, authorized};
+use super::binding;
 use super::context::{ProductContext, Serving};
 use super::copies::{Asker, refusing, withhold};
 use super::crl::{RevocationLists, crl_url};
@@ -19,10 +20,10 @@ use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use ledger::ProposeError;
 use license::{
     Account, AccountStatus, CERTIFICATE_BACKDATE, Command, Digest32, IdCertificate, Instance, InstanceAction,
-    InstanceId, Millis, Outcome, Reason, Sender, State, VirtualAccountId,
+    InstanceId, Millis, Outcome, Reason, Sender, State, TokenBinding, VirtualAccountId,
 };
 use net::{Closing, Limiter, Problem};
-use pki::ca::certificate_key;
+use pki::ca::{certificate_key, uris};
 use pki::jws::{Header, Jws, PublicKey};
 use pki::{equal_secrets, random};
 use std::net::IpAddr;
@@ -240,8 +241,11 @@ impl Service {
         let state = self.context.ledger.state();
         let names = names(&state, done.va);
         let crl = crl_url(&state, done.va);
-        let job = state.instance(done.instance).is_some_and(|known| known.ephemeral);
-        let certificate = ask.signer.issue(done.instance, job, key, &done.certificate, crl).map_err(internal)?;
+        let known = state.instance(done.instance);
+        let job = known.is_some_and(|known| known.ephemeral);
+        let binding = known.map(|known| state.binding_of(known)).unwrap_or_default();
+        let certificate =
+            ask.signer.issue(done.instance, job, &binding, key, &done.certificate, crl).map_err(internal)?;
         ask.answer_with_chain(AnswerBody::Registered(RegisteredAnswer {
             instance: done.instance.to_string().into(),
             repeated: done.repeated,
@@ -284,7 +288,7 @@ impl Service {
             Ok(registration) => respell_registration(&self.context.ledger.state(), account, registration),
             Err(problem) => return ask.refuse_problem(&problem),
         };
-        let command = Command::Readmit {
+        let mut command = Command::Readmit {
             former,
             account,
             udi: registration.udi,
@@ -294,6 +298,10 @@ impl Service {
             certificate: self.new_certificate(envelope.key.hash()),
             devices: registration.devices,
         };
+        let binding = binding::from_uris(&uris(&old).map_err(internal)?);
+        if binding != TokenBinding::default() && self.context.ledger.state().has_lasting_bindings() {
+            command = Command::WithBinding { binding, command: command.into() };
+        }
         let outcome = self.propose("product", command).await?;
         self.registered(&ask, outcome, &envelope.key)
     }
@@ -422,7 +430,7 @@ impl Service {
                 // A later request may have replaced the certificate in the meantime. Then this answer would contain a
                 // certificate that is no longer valid.
                 let known = state.instance(id).filter(|i| i.certificate.key_hash == key.hash());
-                let Some(Instance { certificate: record, va, ephemeral, .. }) = known else {
+                let Some(known @ Instance { certificate: record, va, ephemeral, .. }) = known else {
                     return ask.refuse(
                         Code::Refused(Reason::State),
                         "a later request replaced this certificate already",
@@ -430,7 +438,8 @@ impl Service {
                     );
                 };
                 let crl = crl_url(&state, *va);
-                let certificate = ask.signer.issue(id, *ephemeral, &key, record, crl).map_err(internal)?;
+                let binding = state.binding_of(known);
+                let certificate = ask.signer.issue(id, *ephemeral, &binding, &key, record, crl).map_err(internal)?;
                 let certificate = STANDARD.encode(certificate).into();
                 ask.answer(AnswerBody::IdRenewed(IdRenewedAnswer { instance: instance.into(), number, certificate }))
             }

@@ -217,10 +217,6 @@ impl Scope<'_> {
                 );
                 action
             }
-            // Central sends a suspension as an expired term.
-            _ if alert.key.kind == AlertKind::LicensesExpired => {
-                format!("{} If the subscription is suspended, ask the vendor to resume it.", alert.action)
-            }
             _ => alert.action.clone(),
         }
     }

@@ -12,7 +12,8 @@ use documents::{
 use ledger::{Ledger, ProposeError};
 use license::{
     Account, AccountId, AccountKeys, AccountStatus, Command, Entitlement, EntitlementChange, MAX_MESSAGE, MAX_TEXT,
-    Millis, Outcome, Proofs, ServerCertificate, ServerRequest, SignedCertificate, SyncOutstanding, UPKEEP, VendorId,
+    Millis, Outcome, Proofs, ServerCertificate, ServerRequest, SignedCertificate, SyncOutstanding, TermEnds, UPKEEP,
+    VendorId,
 };
 use machine::Clock;
 use pki::jws::{Algorithm, Header, SigningKey};
@@ -88,7 +89,9 @@ pub struct Asked {
 struct Checked {
     command: Command,
     proofs: Proofs,
+    term_ends: TermEnds,
     owner: Option<Owner>,
+    lost_after: Option<u64>,
 }
 
 /// The connection of one vendor's accounts to its central. The accounts of other vendors do not exist for it.
@@ -388,7 +391,14 @@ impl Upstream {
     }
 
     async fn apply(&self, id: AccountId, checked: Checked, actor: &str) -> Result<()> {
-        self.commit(actor, self.with_proofs(checked.command, checked.proofs)).await?;
+        let command = self.with_proofs(checked.command, checked.proofs);
+        let mut command = self.with_term_ends(command, checked.term_ends);
+        if let Some(after) = checked.lost_after
+            && self.ledger.state().has_kept_usage()
+        {
+            command = Command::WithLostSyncs { after, command: Box::new(command) };
+        }
+        self.commit(actor, command).await?;
         let Some(Owner { smart_account, virtual_account, offline_days, .. }) = checked.owner else { return Ok(()) };
         let state = self.ledger.state();
         let is_renamed = state
@@ -436,7 +446,7 @@ impl Upstream {
     fn check_registration(&self, id: AccountId, response: &[u8]) -> Result<Checked> {
         let account = self.account(id)?;
         let (request, ca_key) = self.signed_registration(&account)?;
-        let (WithOwner { response: body, owner, .. }, digest) =
+        let (WithOwner { response: body, owner, term_ends, .. }, digest) =
             self.verify::<WithOwner<RegistrationResponse>>(&account, response, request.digest())?;
         let ca_chain: Vec<Vec<u8>> = body.ca_chain.into_iter().map(|c| c.0).collect();
         let keys = account.keys.as_ref().ok_or_else(|| status(&account, "it has no keys yet"))?;
@@ -445,13 +455,13 @@ impl Upstream {
         let (entitlements, response) = (self.entitlements(body.entitlements), digest.0);
         let signed = self.check_certificate(account.server.as_ref(), body.certificate, body.delegate)?;
         let command = Command::ActivateAccount { account: id, ca_chain, signer_cert, entitlements, response, signed };
-        Ok(Checked { command, proofs: body.proofs, owner })
+        Ok(Checked { command, proofs: body.proofs, term_ends, owner, lost_after: None })
     }
 
     fn check_sync(&self, id: AccountId, response: &[u8]) -> Result<Checked> {
         let (account, outstanding) = self.outstanding(id)?;
         let (request, _) = self.signed_sync(&account, &outstanding)?;
-        let (WithOwner { response: body, owner, .. }, digest) =
+        let (WithOwner { response: body, owner, term_ends, lost_after, .. }, digest) =
             self.verify::<WithOwner<SyncResponse>>(&account, response, request.digest())?;
         let seq = outstanding.seq;
         if body.seq != seq {
@@ -464,7 +474,7 @@ impl Upstream {
         let (entitlements, response) = (self.entitlements(body.entitlements), digest.0);
         let receipts = body.receipts;
         let command = Command::CompleteSync { account: id, seq, entitlements, response, signed, certified, receipts };
-        Ok(Checked { command, proofs: body.proofs, owner })
+        Ok(Checked { command, proofs: body.proofs, term_ends, owner, lost_after })
     }
 
     /// While a node has an older version, a response counts without its proofs and the series of its terms.
@@ -473,6 +483,14 @@ impl Upstream {
             return command;
         }
         Command::WithProofs { proofs, command: Box::new(command) }
+    }
+
+    /// Until an upgrade is finished, only the proofs have these ends.
+    fn with_term_ends(&self, command: Command, ends: TermEnds) -> Command {
+        if ends.is_empty() || !self.ledger.state().has_term_ends() {
+            return command;
+        }
+        Command::WithTermEnds { ends, command: Box::new(command) }
     }
 
     fn entitlements(&self, mut licenses: Vec<LicenseTerms>) -> Vec<Entitlement> {

@@ -64,9 +64,11 @@ impl Deadlines {
         let time = |value: &Value| value.as_u64().map(Millis);
         let expires = time(&proof["expires"]).ok_or("it has no expiry date")?;
         let terms = proof["terms"].as_array().ok_or("it has no terms")?;
-        let is_usable_after = |at: &Millis| {
-            terms.iter().any(|term| time(&term["end"]).is_none_or(|end| end.plus(license.policy.grace()) > *at))
+        let stop = |term: &Value| {
+            let stop = time(&term["end"])?.plus(license.policy.grace());
+            Some(time(&term["grace_until"]).map_or(stop, |limit| limit.min(stop)))
         };
+        let is_usable_after = |at: &Millis| terms.iter().any(|term| stop(term).is_none_or(|stop| stop > *at));
         Ok(Self {
             proof_expires: Some(expires).filter(is_usable_after),
             rules_change: time(&proof["rules_change"]).filter(is_usable_after),

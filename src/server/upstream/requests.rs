@@ -70,6 +70,11 @@ impl Upstream {
             return Err(status(account, "its synchronization has just ended; try again"));
         }
         let senders = state.reporters(account.id).filter(|reporter| reporter.sent().next().is_some());
+        let sent =
+            senders.map(|sender| DeviceRecords { udi: sender.udi.clone(), records: sender.sent().cloned().collect() });
+        let resent = state
+            .resent_usage(account.id)
+            .map(|kept| DeviceRecords { udi: kept.udi.clone(), records: kept.records.clone() });
         let freed = state.licenses(account.id).filter(|license| license.freed_early_sent > 0);
         let body = SyncRequest {
             version: documents::VERSION,
@@ -85,9 +90,7 @@ impl Upstream {
             certificate: outstanding.server.as_ref().map(certificate_request),
             closing: outstanding.closing,
             freed_early: freed.map(|license| (license.tag.clone(), license.freed_early_sent)).collect(),
-            reports: senders
-                .map(|sender| DeviceRecords { udi: sender.udi.clone(), records: sender.sent().cloned().collect() })
-                .collect(),
+            reports: sent.chain(resent).collect(),
             conversions: outstanding
                 .conversions
                 .iter()

@@ -17,7 +17,8 @@ const JITTER: u64 = 30 * MINUTE;
 const DAYS: i64 = 32;
 /// How long before and after an unrenewed term expires the server asks for the renewal. Billing systems often charge on
 /// the last day, and retry a failed payment for two weeks.
-const BEFORE_LAPSE: [u64; 3] = [DAY, 6 * HOUR, 10 * MINUTE];
+/// The first attempt learns of a cancellation in time for a week's warning.
+const BEFORE_LAPSE: [u64; 4] = [8 * DAY, DAY, 6 * HOUR, 10 * MINUTE];
 const AFTER_LAPSE: [u64; 9] = [15 * MINUTE, HOUR, 4 * HOUR, 12 * HOUR, DAY, 2 * DAY, 4 * DAY, 8 * DAY, 16 * DAY];
 /// The same before any start or end of a term, because its order may have changed.
 const BEFORE_BOUNDARY: u64 = HOUR;
@@ -104,8 +105,8 @@ fn around_terms(state: &State, pool: &Pool, last: Millis) -> Option<Millis> {
     let before = |time: Millis, lead: u64| Millis(time.0.saturating_sub(lead));
     let ends = || pool.terms.iter().filter_map(|term| term.end);
     // Products keep their licenses, and the rules of their order, until the grace period is over.
-    let grace = state.license(pool.license)?.policy.grace();
-    let boundaries = pool.terms.iter().map(|term| term.start).chain(ends().flat_map(|end| [end, end.plus(grace)]));
+    let license = state.license(pool.license)?;
+    let boundaries = pool.terms.iter().flat_map(|term| [Some(term.start), term.end, license.stop(term)]).flatten();
     let times = boundaries.flat_map(|boundary| [before(boundary, BEFORE_BOUNDARY), boundary]);
     let mut first = times.filter(|time| *time > last).min();
     for end in ends() {
@@ -153,9 +154,12 @@ fn after_denials(state: &State, account: &Account, last: Millis) -> Option<Milli
 
 /// The customer's own caps and deny rules are no reason to ask central.
 const fn order_could_meet(demand: &UnmetDemand) -> bool {
-    use Denial::{BorrowingUnpaid, MaintenanceEnded, Unknown, VersionNotAllowed};
+    use Denial::{BorrowingUnpaid, MaintenanceEnded, ReleaseDateMissing, Unknown, VersionNotAllowed};
     demand.reason.is_shortage()
-        || matches!(demand.reason, Unknown | VersionNotAllowed | MaintenanceEnded | BorrowingUnpaid)
+        || matches!(
+            demand.reason,
+            Unknown | VersionNotAllowed | MaintenanceEnded | ReleaseDateMissing | BorrowingUnpaid
+        )
 }
 
 /// The first time of the schedule that is later than `after`.

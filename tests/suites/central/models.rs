@@ -62,6 +62,34 @@ fn record(sequence: u64, amount: u64, at: u64) -> UsageRecord {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_restored_central_gets_the_later_usage_again_and_counts_it_once() {
+    let mut scene = Scene::newest().await;
+    let now = wall_clock()().0;
+    let copy = scene.central.dir.path().join("copy");
+    // With each report, the product has dropped its earlier record. The backup has only the first one.
+    for (sequence, amount) in [(1, 1), (2, 20), (3, 300)] {
+        scene.report("1", &[record(sequence, amount, now)]);
+        scene.sync().await;
+        if sequence == 1 {
+            scene.central.ask(AdminRequest::BackUp { to: copy.clone() }).await;
+        }
+    }
+    scene.report("1", &[record(4, 4_000, now)]);
+    scene.central.stop().await;
+    std::fs::remove_dir_all(scene.central.home()).unwrap();
+    std::fs::rename(&copy, scene.central.home()).unwrap();
+    scene.central.serve().await;
+    point_at(&scene.ledger, &scene.central.url());
+    assert_eq!(scene.sums().await[0].1, 1);
+
+    for _ in 0..2 {
+        scene.sync().await;
+        assert_eq!(scene.sums().await[0].1, 4_321);
+    }
+    assert_eq!(scene.report("1", &[]).totals["BASE"], 4_321);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn sums_are_exact_after_repeats_lost_answers_and_restored_backups() {
     for seed in 0..4 {
         let (scene, mut random) = (Scene::newest().await, rand::rngs::StdRng::seed_from_u64(seed));

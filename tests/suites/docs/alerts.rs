@@ -22,6 +22,9 @@ fn cause(kind: AlertKind) -> String {
             .into(),
         LicensesRunningOut => "the use of a license has reached the setting `licenses-in-use-percent`".into(),
         LicensesExpiring => "a term ends [soon](../terms.md#alerts), and leaves fewer licenses".into(),
+        LicensesSuspended => {
+            "the vendor has suspended a subscription; a channel for `licenses-expired` receives it too".into()
+        }
         LicensesExpired => {
             let shown = days(license::LICENSES_EXPIRED_SHOWN);
             format!("a term ended and left fewer licenses; for {shown}, and at least through the grace period")

@@ -259,12 +259,13 @@ fn the_newest_seats_end_first_whoever_asks() {
 }
 
 #[test]
-fn nothing_is_borrowed_beyond_its_term_or_while_licenses_are_missing() {
-    let mut server = Server::selling(Policy { borrow_days: Some(365), ..seats() }, &[perpetual(1), term(3, 0, 9, 1)]);
+fn nothing_is_borrowed_beyond_the_grace_period_or_while_licenses_are_missing() {
+    let policy = Policy { borrow_days: Some(365), grace_days: Some(5), ..seats() };
+    let mut server = Server::selling(policy, &[perpetual(1), term(3, 0, 9, 1)]);
     let until = |answer: Authorization| (answer.licenses[0].borrowed_until, short(&answer).1);
     assert_eq!(
         [until(server.borrow(0, 1, 20)), until(server.borrow(1, 1, 365))],
-        [20, 9].map(|n| (Some(day(n)), None))
+        [20, 14].map(|n| (Some(day(n)), None))
     );
     assert_eq!(short(&server.borrow(0, 2, 20)), (1, Some(Denial::AlreadyBorrowed)));
     server.ask(2, 1);

@@ -297,6 +297,59 @@ async fn a_restored_server_readmits_a_cluster_without_devices_that_registered_al
     node.stop().await;
 }
 
+#[tokio::test]
+async fn a_readmitted_product_keeps_the_user_and_group_of_a_token_from_after_the_backup() {
+    let site = Site::new();
+    let node = site.serve().await;
+    let mut backup = site.ledger.state();
+    let name = "Design Café";
+    let group = Command::ChangeGroup { va: site.va, name: name.into(), add: vec![], remove: vec![], replace: false };
+    let Outcome::Created(group) = site.ledger.apply(group) else { panic!("no group") };
+    let token = "a-token-of-the-design-team";
+    let command = Box::new(fixtures::rig::create_token(site.va, licraft::product::token_hash(token), 30, 0, false));
+    let group = Some(licraft::license::GroupId(group));
+    site.ledger.apply(Command::WithHolder { user: "CORP\\ann".into(), group, command });
+    let dir = tempfile::tempdir().unwrap();
+    let mut agent = as_(&site, &node, dir.path(), product("SN1"));
+    agent.register(token).await.unwrap();
+    agent.request(want(&[(BASE, 1)])).await.unwrap();
+
+    // The first time with the certificate of the registration, and then with a renewed one.
+    for _ in 0..2 {
+        site.restore(&backup);
+        backup = site.ledger.state();
+        assert_eq!(site.instances(), 0);
+        agent.renew().await.unwrap();
+        let state = site.ledger.state();
+        let holder = state.instance(instance(&agent.status())).unwrap().holder.clone().unwrap();
+        assert_eq!((holder.user.as_str(), holder.has_fixed_user), ("CORP\\ann", true));
+        let group = state.allocation_group_by_name(site.va, name).unwrap().id;
+        assert_eq!((holder.fixed_group, holder.groups.clone()), (Some(group), vec![group]));
+        agent.renew_id(true).await.unwrap();
+    }
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn the_server_forgets_the_host_names_of_a_product_that_opts_out() {
+    let site = Site::new();
+    let node = site.serve().await;
+    let dir = tempfile::tempdir().unwrap();
+    let mut agent = as_(&site, &node, dir.path(), cluster("SN1", vec![member("SN2", Some("router-2"))]));
+    agent.register(TOKEN).await.unwrap();
+    agent.request(want(&[(BASE, 1)])).await.unwrap();
+    let id = instance(&agent.status());
+    let record = || format!("{:?}", site.ledger.state().instance(id).unwrap());
+    assert!(record().contains("router-1") && record().contains("router-2"));
+    drop(agent);
+
+    let mut agent = Agent::open(dir.path(), Settings { private: Some(true), ..Settings::default() }, None).unwrap();
+    agent.request(want(&[(BASE, 2)])).await.unwrap();
+    assert!(!record().contains("router-"), "{}", record());
+    assert_eq!(site.in_use(BASE), 2);
+    node.stop().await;
+}
+
 /// All stored data of the server, as text.
 fn kept(site: &Site) -> String {
     format!("{:?}", site.ledger.state().records().collect::<Vec<_>>())

@@ -80,7 +80,7 @@ async fn the_seat_of_a_silent_product_goes_to_one_that_waits() {
     let mut waiting = waiting.with_clock(ahead.product());
     let refused = waiting.status().refused.remove(0);
     assert_eq!((refused.code.as_str(), refused.free, site.in_use(LIFECYCLE)), ("not-enough-licenses", Some(0), 3));
-    assert_eq!(refused.cause.as_deref(), Some("other"));
+    assert_eq!(refused.cause.as_deref(), Some("busy"));
     let stop = CancellationToken::new();
     let waits = waiting.run(&stop, |status, _| {
         if status.refused.is_empty() {

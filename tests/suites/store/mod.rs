@@ -10,6 +10,7 @@ mod suite;
 mod support;
 mod types;
 mod version_10;
+mod version_10_restore;
 mod version_2;
 mod version_6;
 mod version_7;

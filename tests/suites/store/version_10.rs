@@ -1,5 +1,5 @@
-//! The pinned requests of data version 10: those of version 9, then a renewal after a bridge. While the version is open,
-//! add a request for each new effect here.
+//! The pinned requests of data version 10: those of version 9, then a renewal after a bridge, and the ends of terms.
+//! While the version is open, add a request for each new effect here.
 
 use super::results::{Requests, pinned};
 use super::version_6::Server;
@@ -7,7 +7,9 @@ use fixtures::rig::{complete, entitlement, perpetual};
 use license::*;
 
 pub fn requests() -> Vec<Requests> {
-    vec![bridged(10).0]
+    let mut all = vec![bridged(10).0, super::version_9::shortages(10).0, ended()];
+    all.extend(super::version_10_restore::requests());
+    all
 }
 
 /// Also returns how much of the renewal is in the virtual account that had the term before.
@@ -30,6 +32,29 @@ fn bridged(version: u64) -> (Requests, u64) {
     synchronize(&mut server, vec![term(0, 3, 1), term(3, 33, 2), term(20, 385, 1)]);
     let renewed = server.state.pool(other, license).unwrap().purchased_at(day(100));
     (server.requests, renewed)
+}
+
+/// A suspension with a final end.
+fn ended() -> Requests {
+    let mut server = Server::after(pinned(9).pop().unwrap());
+    server.run(Command::UseDataVersion { version: 10 });
+    let Account { id: account, default_va, .. } = *server.state.accounts().next().unwrap();
+    let start = server.state.now();
+    let end = start.plus(5 * Millis::DAY);
+    let Outcome::SyncBegun { seq } = server.run(Command::BeginSync { account }) else { panic!() };
+    let term = Term { start, end: Some(end), series: 1, ..perpetual(5) };
+    let command = Box::new(complete(account, seq, vec![entitlement("ENDING", vec![term])]));
+    let ends = [("ENDING".to_owned(), vec![TermEnd::new(1, end, Some(end), true)])].into();
+    assert_eq!(server.run(Command::WithTermEnds { ends, command }), Outcome::Done);
+    server.run_at(end, Command::PassTime);
+    let license = server.state.license_by_tag(account, "ENDING").unwrap().id;
+    assert_eq!(server.state.pool_alerts(default_va, license)[0].key.kind, AlertKind::LicensesSuspended);
+    server.requests
+}
+
+#[test]
+fn the_derived_dates_of_shortages_are_those_that_version_9_has_stored() {
+    assert_eq!(super::version_9::shortages(10).1, [30, 56, 120]);
 }
 
 #[test]

@@ -61,7 +61,7 @@ impl Site {
 }
 
 /// Also returns the day from which `LOWER` is short, for each shortage.
-fn shortages(version: u64) -> (Requests, [u64; 3]) {
+pub fn shortages(version: u64) -> (Requests, [u64; 3]) {
     let mut server = Server::after(pinned(8).pop().unwrap());
     server.run(Command::UseDataVersion { version });
     let Account { id: account, default_va: va, .. } = *server.state.accounts().next().unwrap();

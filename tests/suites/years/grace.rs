@@ -59,7 +59,7 @@ fn a_start_in_the_grace_period_begins_no_second_one_for_a_license_that_it_displa
     for ending in ["PRO", "BASE"] {
         let days =
             [(20, 20), (10, 20), (20, 18), (20, 3)].map(|(taker, lite)| day_of_displacement(ending, taker, lite));
-        assert_eq!(days, [50, 50, 50, 38], "{ending}");
+        assert_eq!(days, [50; 4], "{ending}");
     }
 }
 

@@ -23,6 +23,13 @@ pub struct Sending {
     pub ordered_on: Option<Day>,
 }
 
+#[derive(clap::Args, Debug, Default)]
+pub struct Finality {
+    /// No grace period follows what ends, as after a refund.
+    #[arg(long = "final")]
+    pub is_final: bool,
+}
+
 #[derive(clap::Args, Debug)]
 pub struct End {
     /// Last day of the term (YYYY-MM-DD, UTC), or the time at which it ends, such as 2028-12-31T17:00-08:00.
@@ -64,13 +71,14 @@ impl Sending {
     pub async fn send(
         &self,
         dir: &Path,
-        action: OrderAction,
+        (action, finality): (OrderAction, Finality),
         question: Option<&str>,
         format: Format,
         show: fn(Format, OrderReply),
     ) -> Result<(), CliError> {
         let mut booking = Booking::from(action);
         booking.options.ordered_on = self.ordered_on;
+        booking.options.is_final = finality.is_final;
         if let Some(question) = question.filter(|_| !self.dry_run) {
             booking.options.dry_run = true;
             let preview = ask_order(dir, booking.clone().into()).await?;

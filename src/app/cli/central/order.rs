@@ -2,7 +2,7 @@
 
 use super::super::error::CliError;
 use super::super::output::{Format, Row, cell, print_json, print_list, put, text_or_none, time};
-use super::booking::{End, Sending, ask_order, first_day, last_day, next_midnight};
+use super::booking::{End, Finality, Sending, ask_order, first_day, last_day, next_midnight};
 use super::entitle::{BillingArg, LicenseArgs};
 use super::print::{list, with_details};
 use super::{ask, details, unexpected};
@@ -24,8 +24,8 @@ use std::path::Path;
   licraft central order renew INV-1 --last-day 2029-12-31 --reference INV-2
   licraft central order list --smart-account Example
 
-Days are written YYYY-MM-DD, in UTC. The first and the last day belong to the term. To act on an order together with
-its renewals, use `licraft central subscription`.")]
+Days are written YYYY-MM-DD, in UTC. The first and the last day belong to the term. The simpler way to sell is
+`licraft central subscription set`.")]
 pub struct Args {
     #[command(subcommand)]
     verb: Verb,
@@ -84,10 +84,12 @@ the catalog. Name, substitution and export control are for all of the customer's
         /// The new last day. It replaces a scheduled cancellation.
         #[arg(long, value_name = "DATE", group = "new", value_parser = last_day)]
         last_day: Option<Day>,
+        #[command(flatten)]
+        finality: Finality,
     },
     /// Cancel an order or one line, for example after a refund. Renewals and other orders are not affected.
     #[command(after_help = "Examples:
-  licraft central order cancel INV-2 --yes
+  licraft central order cancel INV-2 --final --yes
   licraft central order cancel ord_1 --line 2 --from 2028-07-01 --yes")]
     Cancel {
         #[command(flatten)]
@@ -95,6 +97,8 @@ the catalog. Name, substitution and export control are for all of the customer's
         /// First day without the licenses. Default: now.
         #[arg(long, value_name = "DATE", value_parser = next_midnight)]
         from: Option<Day>,
+        #[command(flatten)]
+        finality: Finality,
     },
     /// List the orders with their ids and lines, newest first.
     #[command(after_help = "Examples:
@@ -222,6 +226,7 @@ impl AddArgs {
 }
 
 pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError> {
+    let mut finality = Finality::default();
     let (action, sending) = match args.verb {
         Verb::Add(args) => args.order()?,
         Verb::Renew { of: Target { order, line, sending }, end, first_day, quantity, rules } => {
@@ -234,11 +239,13 @@ pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError>
             renewal.rules = rules;
             (OrderAction::Renew(order, renewal), sending)
         }
-        Verb::Change { of: Target { order, line, sending }, quantity, from, last_day } => {
+        Verb::Change { of: Target { order, line, sending }, quantity, from, last_day, finality: chosen } => {
+            finality = chosen;
             let change = ChangeOrder { reference: sending.reference.clone(), line, quantity, from, last_day };
             (OrderAction::Change(order, change), sending)
         }
-        Verb::Cancel { of: Target { order, line, sending }, from } => {
+        Verb::Cancel { of: Target { order, line, sending }, from, finality: chosen } => {
+            finality = chosen;
             (OrderAction::Cancel(order, CancelOrder { reference: sending.reference.clone(), line, from }), sending)
         }
         Verb::Show { order } => {
@@ -253,7 +260,7 @@ pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError>
         }
     };
     let question = matches!(action, OrderAction::Cancel(..)).then_some("Cancel these licenses?");
-    sending.send(dir, action, question, format, show).await
+    sending.send(dir, (action, finality), question, format, show).await
 }
 
 async fn book(dir: &Path, filter: Filter, before: Option<String>, format: Format) -> Result<(), CliError> {
@@ -298,7 +305,7 @@ fn show(format: Format, reply: OrderReply) {
 }
 
 pub fn holdings(all: &[Holding]) -> Value {
-    let row = |has: &Holding| json!({ "license": has.tag, "name": has.name, "today": has.today, "nextChange": has.next_change, "rules": has.rules });
+    let row = |has: &Holding| json!({ "license": has.tag, "name": has.name, "today": has.today, "nextChange": has.next_change, "rules": has.rules, "productsStop": has.products_stop });
     all.iter().map(row).collect()
 }
 

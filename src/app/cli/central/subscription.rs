@@ -2,24 +2,25 @@
 
 use super::super::error::CliError;
 use super::super::output::{Format, Row, cell, print_json, print_list, put};
-use super::booking::{End, Sending, ask_order};
+use super::super::terminal::Yes;
+use super::booking::{End, Finality, Sending, ask_order, last_day};
 use super::order::{holdings, line_rows, whole};
 use central::admin::{
-    CancelSubscription, ChangeSubscription, Moment, OrderAction, OrderReply, RenewSubscription, RenewalRules, Request,
-    Subscription, SubscriptionAction, SubscriptionEvent,
+    CancelSubscription, ChangeSubscription, Day, Moment, OrderAction, OrderReply, RenewSubscription, RenewalRules,
+    Request, Subscription, SubscriptionAction, SubscriptionEvent, SubscriptionItem, SubscriptionState,
+    SubscriptionStatus, tag_and_quantity,
 };
 use clap::{ArgGroup, Subcommand};
 use serde_json::json;
 use std::path::Path;
 
-/// Act on an order together with all its renewals, by the reference of the first order.
+/// Sell licenses: set the state of a subscription, a trial or a perpetual license.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
-  licraft central subscription renew SUB-1 --months 1 --reference INV-2
-  licraft central subscription change SUB-1 --quantity 5 --at-term-end
+  licraft central subscription set SUB-1 --customer C-1 --item LIC_BASE=10 --paid-until 2028-12-31
   licraft central subscription show SUB-1
 
-A subscription starts with `licraft central order add --reference SUB-1`.")]
+`set` is all that you need. The other commands change one part of a subscription, or of an order with its renewals.")]
 pub struct Args {
     #[command(subcommand)]
     verb: Verb,
@@ -27,6 +28,16 @@ pub struct Args {
 
 #[derive(Subcommand, Debug)]
 enum Verb {
+    /// Set the whole state of a subscription. A new ID creates it, and a repeat changes nothing.
+    #[command(after_help = "Examples:
+  licraft central subscription set SUB-1 --customer C-1 --customer-name Example \\
+      --item LIC_BASE=10 --status trial --paid-until 2028-01-14
+  licraft central subscription set SUB-1 --item LIC_BASE=10 --item LIC_SEAT=2 --paid-until 2028-12-31
+  licraft central subscription set SUB-1 --item LIC_BASE=10 --paid-until 2028-12-31 --ends --dry-run
+  licraft central subscription set SUB-1 --status cancelled --yes
+
+A lower quantity or a license that you leave out takes effect now, with no grace period.")]
+    Set(StateArgs),
     /// Sell the next term. This also continues a cancelled subscription.
     #[command(group(ArgGroup::new("length").args(["last_day", "days", "months", "years"]).required(true)), after_help = "Examples:
   licraft central subscription renew SUB-1 --months 1 --reference INV-2
@@ -64,7 +75,7 @@ enum Verb {
     },
     /// End the subscription with all its renewals.
     #[command(after_help = "Examples:
-  licraft central subscription cancel SUB-1 --at-term-end --yes")]
+  licraft central subscription cancel SUB-1 --at-term-end --final --yes")]
     Cancel {
         #[command(flatten)]
         of: Target,
@@ -93,6 +104,70 @@ enum Verb {
 }
 
 #[derive(clap::Args, Debug)]
+struct StateArgs {
+    /// Your ID of the subscription, such as that of your billing system.
+    subscription: String,
+    /// The customer's external ID. A new ID creates a customer. An existing subscription does not need it.
+    #[arg(long, value_name = "ID")]
+    customer: Option<String>,
+    /// The name of a new customer. Without --customer: the name of an existing one.
+    #[arg(long, value_name = "NAME")]
+    customer_name: Option<String>,
+    /// The customer's virtual account, if there are several.
+    #[arg(long, value_name = "NAME")]
+    virtual_account: Option<String>,
+    /// A license of the catalog with its quantity; repeat it for each license.
+    #[arg(long, value_name = "TAG=N", value_parser = tag_and_quantity)]
+    item: Vec<(String, u64)>,
+    /// One of trial, active, suspended and cancelled. A late payment is active; a refund is cancelled.
+    #[arg(long, value_name = "STATUS", default_value = "active")]
+    status: SubscriptionStatus,
+    /// The last paid day, or the last day of the trial (YYYY-MM-DD, UTC), or a time on that day.
+    #[arg(long, value_name = "DATE", value_parser = last_day)]
+    paid_until: Option<Day>,
+    /// The licenses never expire.
+    #[arg(long, conflicts_with_all = ["paid_until", "ends"])]
+    perpetual: bool,
+    /// It will not be renewed, so no grace period follows the last paid day.
+    #[arg(long)]
+    ends: bool,
+    /// When your billing system had this state, such as 2028-12-31T17:00:00Z. The newest state wins. Default: now.
+    #[arg(long, value_name = "TIME")]
+    event_time: Option<Moment>,
+    #[command(flatten)]
+    yes: Yes,
+    /// Show what the customer gets and when products stop, and change nothing.
+    #[arg(long)]
+    dry_run: bool,
+}
+
+impl StateArgs {
+    async fn send(self, dir: &Path, format: Format) -> Result<(), CliError> {
+        let question = match self.status {
+            SubscriptionStatus::Cancelled => Some("Cancel this subscription?"),
+            SubscriptionStatus::Suspended => Some("Suspend this subscription?"),
+            _ if self.item.is_empty() => {
+                return Err(CliError::usage("the state has no licenses")
+                    .hint("name all of them with --item TAG=N; to end the subscription, use --status cancelled"));
+            }
+            _ => None,
+        };
+        let items = self.item.into_iter().map(|(tag, quantity)| SubscriptionItem::new(tag, quantity));
+        let mut state = SubscriptionState::new(self.status, items.collect());
+        state.customer = self.customer;
+        state.customer_name = self.customer_name;
+        state.virtual_account = self.virtual_account;
+        state.paid_until = self.paid_until;
+        state.perpetual = self.perpetual;
+        state.ends = self.ends;
+        state.event_time = self.event_time.map(Moment::start);
+        let sending = Sending { reference: None, yes: self.yes, dry_run: self.dry_run, ordered_on: None };
+        let action = OrderAction::Set(self.subscription, state);
+        sending.send(dir, (action, Finality::default()), question, format, show).await
+    }
+}
+
+#[derive(clap::Args, Debug)]
 struct Target {
     /// Reference or id of the first order.
     subscription: String,
@@ -115,6 +190,8 @@ struct When {
     /// Take effect at the end of the term.
     #[arg(long, conflicts_with = "from")]
     at_term_end: bool,
+    #[command(flatten)]
+    finality: Finality,
 }
 
 impl Target {
@@ -128,7 +205,9 @@ impl Target {
 }
 
 pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError> {
+    let mut finality = Finality::default();
     let (action, question, of) = match args.verb {
+        Verb::Set(state) => return state.send(dir, format).await,
         Verb::Renew { of, end, first_day, quantity, rules } => {
             let end = end.after(first_day);
             let mut request = RenewSubscription::default();
@@ -149,6 +228,7 @@ pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError>
             request.tag = license;
             request.from = when.from.map(Moment::start);
             request.at_term_end = when.at_term_end;
+            finality = when.finality;
             (SubscriptionAction::Change(request), None, of)
         }
         Verb::Cancel { of, when } => {
@@ -156,6 +236,7 @@ pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError>
             request.event = of.event();
             request.from = when.from.map(Moment::start);
             request.at_term_end = when.at_term_end;
+            finality = when.finality;
             (SubscriptionAction::Cancel(request), Some("Cancel this subscription?"), of)
         }
         Verb::Reactivate(of) => (SubscriptionAction::Reactivate(of.event()), None, of),
@@ -166,7 +247,7 @@ pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError>
             return Ok(());
         }
     };
-    of.sending.send(dir, OrderAction::Subscription(of.subscription, action), question, format, show).await
+    of.sending.send(dir, (OrderAction::Subscription(of.subscription, action), finality), question, format, show).await
 }
 
 fn show(format: Format, first: OrderReply) {
@@ -179,6 +260,7 @@ fn show(format: Format, first: OrderReply) {
             .with("status", cell(shown.status.as_str()))
             .with("lastDay", json!(shown.last_day))
             .with("cancelled", cell(shown.cancelled))
+            .with("trial", cell(shown.trial))
             .with("orders", json!(shown.orders.iter().map(whole).collect::<Vec<_>>()))
             .with("holdings", holdings(&shown.holdings))
             .with("repeated", cell(shown.repeated))

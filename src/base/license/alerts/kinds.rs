@@ -50,6 +50,7 @@ pub enum AlertKind {
     CredentialExpiring,
     /// A product without a user or host has passed a rule that might apply to it.
     RuleBypassed,
+    LicensesSuspended,
 }
 
 /// Who raises and clears an alert.
@@ -109,11 +110,16 @@ kinds! {
     TokenRejected: "token-rejected", "Token Rejected", Node, 7;
     CredentialExpiring: "credential-expiring", "Credential Expiring", Node, 7;
     RuleBypassed: "rule-bypassed", "Rule Bypassed", Node, 8;
+    LicensesSuspended: "licenses-suspended", "Licenses Suspended", Records, 10;
 }
 
 impl AlertKind {
     /// The kinds of release 0.1. The length is part of its type, so later ones are only in [`Self::all`].
     pub const ALL: [Self; 22] = *Self::EVERY.first_chunk().expect("kinds are never removed");
+
+    /// The kinds that follow from a pool.
+    pub(crate) const OF_POOLS: [Self; 4] =
+        [Self::InsufficientLicenses, Self::LicensesExpiring, Self::LicensesExpired, Self::LicensesSuspended];
 
     pub fn all() -> impl Iterator<Item = Self> {
         Self::EVERY.iter().copied()

@@ -41,8 +41,11 @@ impl Receiver {
         // A shortage turns into denials when its grace is over. Those who watch it must not see only its end.
         let watches_shortages =
             alert.key.kind == AlertKind::LicensesDenied && self.kinds.contains(&AlertKind::InsufficientLicenses);
+        // Release 0.5 reported a suspension as an expiry.
+        let watches_ends =
+            alert.key.kind == AlertKind::LicensesSuspended && self.kinds.contains(&AlertKind::LicensesExpired);
         alert.severity >= self.severity
-            && (self.kinds.is_empty() || self.kinds.contains(&alert.key.kind) || watches_shortages)
+            && (self.kinds.is_empty() || self.kinds.contains(&alert.key.kind) || watches_shortages || watches_ends)
     }
 }
 

@@ -5,6 +5,7 @@ use crate::basics::InstanceId;
 use crate::products::Instance;
 use crate::server::Settings;
 use crate::state::State;
+use crate::tokens::TokenBinding;
 use std::borrow::Cow;
 use std::sync::Arc;
 
@@ -92,10 +93,27 @@ impl Instance {
 }
 
 impl State {
+    /// What the token of an instance has fixed. The token itself may be gone.
+    #[must_use]
+    pub fn binding_of(&self, instance: &Instance) -> TokenBinding {
+        let Some(holder) = &instance.holder else { return TokenBinding::default() };
+        let group = holder.fixed_group.and_then(|id| self.allocation_group(id));
+        TokenBinding {
+            user: if holder.has_fixed_user { holder.user.clone() } else { String::new() },
+            group: holder.fixed_group,
+            group_name: group.map(|group| (group.va, group.name.clone())),
+        }
+    }
+
     /// Whether a request from this host must be wrapped in [`crate::Command::WithHost`].
     #[must_use]
     pub fn needs_host(&self, instance: InstanceId, host: &str) -> bool {
-        self.has_rule_files() && self.instance(instance).is_some_and(|known| known.host() != Some(host))
+        let Some(known) = self.instance(instance) else { return false };
+        if host.is_empty() {
+            let has_name = known.host().is_some() || known.devices().iter().any(|device| device.host_name.is_some());
+            return self.has_host_opt_out() && has_name;
+        }
+        self.has_rule_files() && known.host() != Some(host)
     }
 
     /// A user name without differences of case and encoding, and without a domain of the site.

@@ -218,7 +218,7 @@ impl State {
                 .pool(instance.va, license.id)
                 .filter(|pool| pool.purchased >= denied.count)
                 .and_then(|_| reservations()),
-            Denial::Unavailable { cause: Cause::GraceOver | Cause::Overage, .. } => None,
+            Denial::Unavailable { cause: Cause::GraceOver | Cause::Suspended | Cause::Overage, .. } => None,
             reason if reason.is_shortage() && license.over_use() != license.policy.over_use => {
                 Some(format!("overage limit ({})", license.overage_limit))
             }

@@ -48,6 +48,7 @@ pub enum Denial {
     ByRule,
     /// A rule forbids borrowing. The product keeps what it has.
     BorrowingByRule,
+    ReleaseDateMissing,
 }
 
 /// Why too few licenses are free.
@@ -70,6 +71,7 @@ pub enum Cause {
     NeededByWaiter,
     /// Only this substitute is left, and one of its rules forbids it.
     Substitute(LicenseId),
+    Suspended,
 }
 
 impl fmt::Display for Cause {
@@ -103,6 +105,7 @@ impl fmt::Display for Cause {
                     end.last_day()
                 );
             }
+            Self::Suspended => "the vendor has suspended the subscription; ask the vendor",
             Self::NotStarted(start) => return write!(f, "their term starts on {}; try again then", start.day()),
             Self::GraceOver => {
                 "they have ended, or were cancelled or transferred, and the grace period is over; ask an administrator"
@@ -144,6 +147,11 @@ impl fmt::Display for RefusedLicense {
                 f,
                 "This version was released after the maintenance of \"{tag}\" ended; use an older one, or renew the \
                  maintenance."
+            ),
+            Denial::ReleaseDateMissing => write!(
+                f,
+                "\"{tag}\" covers only versions that were released during its maintenance, and this version sends no \
+                 release date; update the product."
             ),
             Denial::SeatsUnsupported => {
                 write!(f, "\"{tag}\" is a floating seat, which this product cannot renew; update the product.")
@@ -192,6 +200,7 @@ impl Denial {
     pub(crate) const fn is_lockout(self) -> bool {
         use Denial::{MaintenanceEnded, NotASeat, SeatsUnsupported, Unknown, UserMissing, VersionNotAllowed};
         matches!(self, Unknown | NotASeat | SeatsUnsupported | UserMissing | VersionNotAllowed | MaintenanceEnded)
+            || matches!(self, Self::ReleaseDateMissing)
     }
 }
 
@@ -202,7 +211,7 @@ names!(Denial {
     Self::SeatsUnsupported => "seats-unsupported",
     Self::SeatsRecovering => "seats-recovering",
     Self::SeatFreed => "seat-freed",
-    Self::VersionNotAllowed | Self::MaintenanceEnded => "version-not-allowed",
+    Self::VersionNotAllowed | Self::MaintenanceEnded | Self::ReleaseDateMissing => "version-not-allowed",
     Self::NotBorrowable | Self::BorrowingUnpaid => "not-borrowable",
     Self::AlreadyBorrowed => "already-borrowed",
     Self::UserMissing => "user-missing",

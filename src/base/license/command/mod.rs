@@ -20,7 +20,8 @@ use crate::secrets::{Sealed, SealingKeyId};
 use crate::server::{Member, Settings};
 use crate::state::{Outcome, Record, RecordKey};
 use crate::synchronization::{Receipts, Schedule, VendorAdvice};
-use crate::terms::{Entitlement, OverUse, Proofs};
+use crate::terms::{Entitlement, OverUse, Proofs, TermEnds};
+use crate::tokens::TokenBinding;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -605,7 +606,7 @@ pub enum Command {
     ApplyRules {
         changes: Box<RuleChanges>,
     },
-    /// Carries out [`Self::Numbered`] for a product that now runs on this host.
+    /// Carries out [`Self::Numbered`] for a product that now runs on this host. An empty one withdraws its host names.
     WithHost {
         host: String,
         command: Box<Command>,
@@ -618,6 +619,21 @@ pub enum Command {
     /// Stores what the next synchronization advises. The leader calculates it, because a replay would stall the log.
     NoteAdvice {
         advice: Vec<(LicenseId, VendorAdvice)>,
+    },
+    /// Carries out a response of central, with or without [`Self::WithProofs`], and keeps how its terms end.
+    WithTermEnds {
+        ends: TermEnds,
+        command: Box<Command>,
+    },
+    /// Carries out [`Self::Readmit`] for a product whose ID certificate has this binding.
+    WithBinding {
+        binding: TokenBinding,
+        command: Box<Command>,
+    },
+    /// Carries out the response of a central that has lost the synchronizations after this sequence number.
+    WithLostSyncs {
+        after: u64,
+        command: Box<Command>,
     },
     #[cfg(feature = "next")]
     NoteUser {

@@ -20,6 +20,8 @@ impl Command {
         match self {
             #[cfg(feature = "next")]
             Self::NoteUser { .. } => 11,
+            Self::WithTermEnds { command, .. } => command.data_version().max(10),
+            Self::WithBinding { command, .. } | Self::WithLostSyncs { command, .. } => command.data_version().max(10),
             Self::WithHost { command, .. } => command.data_version().max(8),
             Self::ApplyRules { .. } | Self::NoteReclaim { .. } | Self::NoteAdvice { .. } => 8,
             Self::SetAllocationRule { license: LicenseId::ALL, .. }

@@ -186,6 +186,27 @@ impl State {
         numbers.filter_map(|number| self.demand_blocks.get(number)).flat_map(|block| &block.entries)
     }
 
+    /// Why too few licenses were free, as products receive it: `expired`, `suspended`, `not-purchased`, `busy` or `other`.
+    #[must_use]
+    pub fn denial_cause(&self, instance: &Instance, denied: &RefusedLicense) -> Option<&'static str> {
+        let cause = match denied.reason {
+            Denial::NotEnough { .. } => None,
+            Denial::Unavailable { cause, .. } => Some(cause),
+            _ => return None,
+        };
+        let license = self.license_by_tag(self.virtual_account(instance.va)?.account, &denied.tag)?;
+        let usable: u64 = self.serving_pools(instance.va, license.id).map(|pool| self.usable(pool, license)).sum();
+        Some(match cause {
+            Some(Cause::Suspended) => "suspended",
+            Some(Cause::Ended(_) | Cause::GraceOver) => "expired",
+            _ if self.account_pools(license).next().is_none() => "not-purchased",
+            // Waiting for other products cannot help.
+            Some(Cause::NotStarted(_) | Cause::NeverEnough | Cause::Substitute(_)) => "other",
+            _ if usable < denied.count => "other",
+            _ => "busy",
+        })
+    }
+
     /// Why an instance was denied a license: with the rule that has decided, or the tag that it may have meant.
     #[must_use]
     pub fn denial_text(&self, instance: &Instance, denied: &RefusedLicense) -> String {

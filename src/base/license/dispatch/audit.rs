@@ -80,7 +80,11 @@ impl State {
             Command::DeleteUser { name } => ("user-delete", name.clone()),
             Command::BeginSession { user, source, .. } => ("session-begin", format!("{user} from {source}")),
             Command::NoteAccess { access } => return self.access_line(actor, access),
-            Command::IfUnchanged { command, .. } | Command::WithProofs { command, .. } => {
+            Command::IfUnchanged { command, .. }
+            | Command::WithProofs { command, .. }
+            | Command::WithBinding { command, .. }
+            | Command::WithLostSyncs { command, .. }
+            | Command::WithTermEnds { command, .. } => {
                 return self.audit_line(actor, command);
             }
             Command::CreateApiClient { id, account: of, role, .. } => {

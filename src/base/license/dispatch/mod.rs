@@ -10,7 +10,6 @@ use crate::basics::{
 use crate::command::{Command, Request, RequestId, RequestRecord, Stamp};
 use crate::history::check_access;
 use crate::state::{Apply, Changes, Done, Outcome, RecordKey, State, TIME, UPKEEP};
-use crate::terms::Proofs;
 
 impl State {
     /// Carries out `request` at `stamp`, and adds the changed records to `changes`. It is deterministic: equal states
@@ -160,10 +159,14 @@ impl<'a> Apply<'a> {
             Command::FailRegistration { account, reason } => self.fail_registration(*account, reason),
             Command::ApproveAccount { account, keys } => self.approve_account(*account, keys),
             Command::RejectAccount { account, reason } => self.reject_account(*account, reason),
-            Command::ActivateAccount { .. } | Command::CompleteSync { .. } => {
-                self.take_response(command, &Proofs::default())
+            Command::ActivateAccount { .. } | Command::CompleteSync { .. } | Command::WithProofs { .. } => {
+                self.take_response(command)
             }
-            Command::WithProofs { proofs, command } => self.take_response(command, proofs),
+            Command::WithTermEnds { ends, command } => self.take_response_with(ends, command),
+            Command::WithLostSyncs { after, command } => {
+                self.lost_after = Some(*after);
+                self.carry_out(command)
+            }
             Command::SetContact { account, contact } => self.set_contact(*account, contact),
             Command::DeactivateAccount { account, reason } => self.deactivate_account(*account, reason),
             Command::ReactivateAccount { account } => self.reactivate_account(*account),
@@ -202,6 +205,7 @@ impl<'a> Apply<'a> {
             Command::FailSync { account, seq, reason } => self.fail_sync(*account, *seq, reason),
             Command::Register { .. } => self.register(command),
             Command::Readmit { .. } => self.readmit(command),
+            Command::WithBinding { binding, command } => self.readmit_bound(binding, command),
             Command::Numbered { instance, number, digest, action, sender } => {
                 self.numbered(*instance, *number, digest, action, sender)
             }
@@ -227,6 +231,10 @@ impl<'a> Apply<'a> {
             Command::WithSource { address, command } => {
                 inputs::text("address", address, MAX_NAME)?;
                 self.source = Some(address.clone());
+                self.carry_out(command)
+            }
+            Command::WithHost { host, command } if host.is_empty() && self.state.has_host_opt_out() => {
+                self.forget_host(command);
                 self.carry_out(command)
             }
             Command::WithHost { host, command } => {

@@ -3,6 +3,7 @@
 use super::{version_3, version_9};
 use crate::allocation::{AllocationRule, PoolRules};
 use crate::history::Severity;
+use crate::pools::{Excess, Pool};
 use crate::state::{Apply, Done, Outcome};
 
 impl Apply<'_> {
@@ -30,6 +31,9 @@ impl Apply<'_> {
                 self.begin_regrouping(va);
             }
         }
+        if begins(10) {
+            self.keep_shortage_dates();
+        }
         // A new server starts with the newest version.
         if !self.state.members.is_empty() {
             let message =
@@ -52,6 +56,17 @@ impl Apply<'_> {
         }
         for account in self.state.accounts.keys().copied().collect::<Vec<_>>() {
             self.substitute_anew(account, &[]);
+        }
+    }
+
+    /// Products were told dates that follow from the stored date of their shortage, so all of it becomes an excess.
+    fn keep_shortage_dates(&mut self) {
+        let excess = |pool: &Pool| Some(Excess { quantity: pool.shortage(), since: pool.out_of_compliance_since? });
+        let short: Vec<_> = self.state.pools.iter().filter_map(|(key, pool)| Some((*key, excess(pool)?))).collect();
+        for (key, excess) in short {
+            if let Some(pool) = self.state.pools.edit(&key, self.changes) {
+                pool.excess = Some(excess);
+            }
         }
     }
 

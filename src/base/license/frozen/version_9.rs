@@ -1,9 +1,12 @@
 //! The rules that data version 10 has replaced.
 
-use crate::basics::Millis;
-use crate::terms::{RENEWAL_GAP, Term, normal};
+use super::version_8;
+use crate::basics::{AccountId, LicenseId, Millis, VirtualAccountId};
+use crate::pools::Pool;
+use crate::state::{Apply, State};
+use crate::terms::{License, RENEWAL_GAP, Term, normal};
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// An order that starts in the gap before a renewal takes the places, and the renewal goes to the last one.
 pub fn place_renewals(mut places: Vec<Vec<Term>>, new: Vec<Term>) -> Vec<Vec<Term>> {
@@ -36,4 +39,113 @@ pub fn place_renewals(mut places: Vec<Vec<Term>>, new: Vec<Term>) -> Vec<Vec<Ter
         open.extend(parts);
     }
     places.into_iter().map(normal).collect()
+}
+
+/// A shortage has one stored date, which only moves back: a refund can be older than the shortage.
+pub fn shortage_began(apply: &Apply<'_>, va: VirtualAccountId, license: LicenseId) -> Option<Millis> {
+    let pool = apply.state.pool(va, license).filter(|pool| pool.shortage() > 0)?;
+    pool.out_of_compliance_since.into_iter().chain([date_of_changes(apply, va, license)]).min()
+}
+
+/// The date of a shortage that the unsettled changes have caused.
+fn date_of_changes(apply: &Apply<'_>, va: VirtualAccountId, license: LicenseId) -> Millis {
+    let state = &*apply.state;
+    if !state.has_exact_grace() {
+        return version_8::shortage_began(apply, va, license);
+    }
+    let ends = || apply.learned_ends(va, license);
+    // Of several ends, a later one may only have added to the shortage.
+    let cause = |last| {
+        let lost = state.present_coverage(va, license).lost;
+        lost.filter(|lost| ends().any(|end| end == *lost)).unwrap_or(last)
+    };
+    let since = ends().max().map_or(apply.now, cause);
+    let takers =
+        apply.taken.iter().filter(|(own, id)| *id != license && *own == va && state.group(&license).contains(id));
+    let began = |id| grace_began_by(state, va, state.license(license)?, state.license(id)?);
+    takers.filter_map(|(_, id)| began(*id)).fold(since, Millis::min)
+}
+
+/// Each start begins a new shortage, which must not begin a new grace period.
+pub fn date_grant(apply: &mut Apply<'_>, va: VirtualAccountId, id: LicenseId) {
+    let Some(license) = apply.state.license(id) else { return };
+    apply.ended.extend(grace_began(apply.state, va, license).map(|at| (va, id, at)));
+    if !apply.state.connected(id).is_empty() {
+        apply.taken.push((va, id));
+    }
+}
+
+/// When the grace period of the present use began. `None` if the use is paid for, or has no grace period.
+fn grace_began(state: &State, va: VirtualAccountId, license: &License) -> Option<Millis> {
+    if state.in_grace_period(va, license) == 0 {
+        return None;
+    }
+    unpaid_since(state, va, license, license.policy.grace(), state.serving_pools(va, license.id))
+}
+
+/// The same for a license that has lost a substitute to a grant of `taken`. Its grace period lasts no longer than the
+/// one that made room for the grant.
+fn grace_began_by(state: &State, va: VirtualAccountId, license: &License, taken: &License) -> Option<Millis> {
+    let own = license.policy.grace();
+    let grace = own.max(taken.policy.grace());
+    let pools = || state.connected(license.id).iter().filter_map(|id| state.pool(va, *id));
+    if pools().all(|pool| state.graced(pool, grace) == 0) {
+        return None;
+    }
+    Some(unpaid_since(state, va, license, grace, pools())?.plus(grace - own))
+}
+
+/// When, within `grace`, the terms stopped being enough for the present use. For overage: the last end.
+fn unpaid_since<'a>(
+    state: &State,
+    va: VirtualAccountId,
+    license: &License,
+    grace: u64,
+    pools: impl Iterator<Item = &'a Pool>,
+) -> Option<Millis> {
+    if !state.has_exact_grace() {
+        return version_8::unpaid_since(state, va, license, grace, pools);
+    }
+    let now = state.meta.expiry;
+    let coverage = state.present_coverage(va, license.id);
+    if coverage.is_enough {
+        return None;
+    }
+    coverage.lost.filter(|lost| now < lost.plus(grace)).or_else(|| {
+        // The grace periods of substitutes add up, even if their terms have never been in force together.
+        let ends: BTreeSet<_> = pools.flat_map(|pool| pool.recent_ends(grace, now)).collect();
+        let fits = |grace| fits_grace(state, va, license, grace);
+        let needed = || ends.iter().find(|end| !fits(now.0 - end.0));
+        fits(grace).then(needed).flatten().or(ends.last()).copied()
+    })
+}
+
+/// Whether the present use is within the limit, with the terms that have ended within `grace`.
+fn fits_grace(state: &State, va: VirtualAccountId, license: &License, grace: u64) -> bool {
+    let usable = |id| state.pool(va, id).map_or(0, |pool| pool.purchased + state.graced(pool, grace));
+    let own = |id| usable(id).cast_signed() - state.in_use(va, id).cast_signed();
+    let balance = state.substituted(state.group(&license.id), own).1[&license.id];
+    balance.saturating_add_unsigned(license.policy.over_use.beyond(usable(license.id)).unwrap_or(0)) >= 0
+}
+
+/// The part of a shortage that the end of a term has caused, and no transfer of it or of its renewal.
+pub fn shortage_by_term(state: &State, account: AccountId, pool: &Pool) -> u64 {
+    if !state.has_orders() {
+        return 0;
+    }
+    let Some(since) = pool.out_of_compliance_since else { return 0 };
+    let (now, group) = (state.meta.expiry, &[vec![pool.license], state.lenders(pool.license)].concat());
+    let terms = |va| group.iter().filter_map(move |id| state.pool(va, *id)).flat_map(|pool| &pool.terms);
+    let renewed_elsewhere = |term: &Term| {
+        let others = state.virtual_accounts(account).filter(|other| other.id != pool.va);
+        let next = |other: &Term| (other.series, Some(other.start)) == (term.series, term.end);
+        let gained =
+            |other: &Term| i64::from(next(other)) - i64::from((other.series, other.end) == (term.series, term.end));
+        let sum: i64 = others.flat_map(|other| terms(other.id)).map(|t| gained(t) * t.quantity.cast_signed()).sum();
+        sum.max(0).unsigned_abs()
+    };
+    let ended = terms(pool.va).filter(|term| term.end.is_some_and(|end| since <= end && end <= now));
+    let lost: u64 = ended.map(|term| term.quantity.saturating_sub(renewed_elsewhere(term))).sum();
+    let new: u64 = terms(pool.va).filter(|term| (since..=now).contains(&term.start)).map(|term| term.quantity).sum();
+    lost.saturating_sub(new).min(pool.shortage())
 }

@@ -1,14 +1,15 @@
 //! Products that measure their use first and report it later.
 //!
 //! A product repeats each record until central has acknowledged it, and central counts equal records once. So the
-//! server can forget a record at any time: it only carries them.
+//! server can forget a record at any time, and send it any number of times. It keeps acknowledged records for a while,
+//! because only the server can give them to a central that was restored from a backup.
 
 mod apply;
 mod limits;
 mod records;
 
 pub use limits::{MAX_USAGE_RECORDS, REPORT_DAYS, SYNC_RECORD_BYTES};
-pub use records::{Delivery, Report, Reporter, Stage, UsageRecord};
+pub use records::{Delivery, KeptUsage, Report, Reporter, Stage, UsageRecord};
 
 use crate::basics::{AccountId, Millis, Reason, Refusal, VirtualAccountId, refuse};
 use crate::products::Udi;
@@ -23,7 +24,22 @@ impl State {
         self.reporters.range(first(account.0)..first(account.0.saturating_add(1))).map(|(_, reporter)| &**reporter)
     }
 
-    /// Those with records that wait for central.
+    /// The kept records of an account, oldest first.
+    pub fn kept_usage(&self, account: AccountId) -> impl DoubleEndedIterator<Item = &KeptUsage> {
+        self.kept_usage.range((account, 0)..=(account, u64::MAX)).map(|(_, kept)| &**kept)
+    }
+
+    /// The kept records in the outstanding synchronization. There, they follow those of [`Reporter::sent`].
+    pub fn resent_usage(&self, account: AccountId) -> impl Iterator<Item = &KeptUsage> {
+        self.kept_usage(account).filter(|kept| kept.stage == Stage::Sent)
+    }
+
+    /// The kept records that central has lost, and not acknowledged again.
+    pub(crate) fn lost_usage(&self, account: AccountId) -> impl Iterator<Item = &KeptUsage> {
+        self.kept_usage(account).filter(|kept| kept.stage != Stage::Acknowledged)
+    }
+
+    /// The products with records that wait for central.
     pub(crate) fn waiting_reporters(&self, account: AccountId) -> impl Iterator<Item = &Reporter> {
         self.reporters(account).filter(|reporter| reporter.waiting().next().is_some())
     }

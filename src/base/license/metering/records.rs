@@ -1,7 +1,8 @@
 //! Reports, and the products that send them.
 
 use crate::basics::{
-    AccountId, Digest32, MAX_COUNT, MAX_TAG, Millis, Refusal, TokenId, VirtualAccountId, inputs, invalid,
+    AccountId, Digest32, MAX_COUNT, MAX_LICENSES_PER_INSTANCE, MAX_TAG, Millis, Refusal, TokenId, VirtualAccountId,
+    inputs, invalid,
 };
 use crate::products::{Udi, check_udi, instance_name};
 use serde::{Deserialize, Serialize};
@@ -44,6 +45,22 @@ pub struct Reporter {
     pub records: BTreeMap<UsageRecord, Delivery>,
     /// The sums of central for this device, by entitlement tag.
     pub totals: BTreeMap<String, u64>,
+}
+
+/// Records of one product that central has acknowledged together. The product no longer has them.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct KeptUsage {
+    pub account: AccountId,
+    /// Rises within the account.
+    pub number: u64,
+    pub udi: Udi,
+    /// At most [`crate::MAX_USAGE_RECORDS`].
+    pub records: Vec<UsageRecord>,
+    /// The synchronization that has last acknowledged them, and its time.
+    pub seq: u64,
+    pub acknowledged: Millis,
+    pub stage: Stage,
 }
 
 /// An amount that a product has measured. Products and central use these names in JSON.
@@ -94,6 +111,13 @@ impl Reporter {
         self.totals.keys().chain(self.records.keys().map(|record| &record.tag)).map(String::as_str).collect()
     }
 
+    /// Stores central's sum for a tag, if there is room for it.
+    pub(super) fn set_total(&mut self, tag: &str, total: u64) {
+        if self.totals.len() < MAX_LICENSES_PER_INSTANCE || self.totals.contains_key(tag) {
+            self.totals.insert(tag.to_owned(), total);
+        }
+    }
+
     /// The name for people.
     #[must_use]
     pub fn name(&self) -> String {
@@ -107,6 +131,11 @@ impl Reporter {
 }
 
 impl UsageRecord {
+    /// Its highest size in a request to central. The document is JSON in JSON, where a character can take four bytes.
+    pub(super) fn request_bytes(&self, device: &Udi) -> usize {
+        200 + 4 * (self.tag.len() + device.pid.len() + device.sn.len())
+    }
+
     /// Checks a record of this device.
     ///
     /// # Errors

@@ -1,10 +1,11 @@
 //! Which ends of terms deserve an alert, and when a pool must be evaluated again for them.
 
 use super::{LICENSES_EXPIRED_SHOWN, Pool};
+use crate::alerts::AlertKind;
 use crate::basics::{LicenseId, Millis, VirtualAccountId};
 use crate::frozen::version_6;
 use crate::state::{Index, State};
-use crate::terms::{MAX_GRACE_DAYS, Term};
+use crate::terms::{License, MAX_GRACE_DAYS, Term};
 
 /// The least warning before products stop: a week, and a day for the alert to be read.
 pub(crate) const NOTICE: u64 = 8 * Millis::DAY;
@@ -49,7 +50,7 @@ impl State {
         let first = pool.ending_at(end).min_by_key(|term| term.start)?;
         let length = end.0.saturating_sub(first.start.0);
         if length <= *MONTH.end() && pool.is_renewal(first) {
-            return Some(if self.grace_of(pool) >= NOTICE { 0 } else { NOTICE });
+            return Some(if self.grace_after(pool, end, self.grace_of(pool)) >= NOTICE { 0 } else { NOTICE });
         }
         MONTH.contains(&length).then_some(NOTICE)
     }
@@ -68,6 +69,27 @@ impl State {
         self.license(pool.license).map_or(0, |license| license.policy.grace())
     }
 
+    /// The grace period of the terms that end at `end`, if the policy gives `grace`.
+    pub(crate) fn grace_after(&self, pool: &Pool, end: Millis, grace: u64) -> u64 {
+        let lapses = self.extended(pool, grace, end).lapses_after(Millis(0));
+        lapses.filter(|lapse| lapse.end == end).map(|lapse| lapse.stop.0 - end.0).min().unwrap_or(grace)
+    }
+
+    /// Whether the vendor has made an end final.
+    pub(crate) fn is_final(&self, pool: &Pool, end: Millis) -> bool {
+        self.license(pool.license).is_some_and(|license| pool.ending_at(end).any(|term| license.is_final(term)))
+    }
+
+    /// The kind of the alert about an end that has passed.
+    pub(crate) fn ended_alert(&self, pool: &Pool, end: Millis) -> AlertKind {
+        let is_suspended = |license: &License| pool.ending_at(end).any(|term| license.is_suspended(term));
+        if self.license(pool.license).is_some_and(is_suspended) {
+            AlertKind::LicensesSuspended
+        } else {
+            AlertKind::LicensesExpired
+        }
+    }
+
     /// Whether an end only reduces subscriptions that go on, to a quantity that the recent use has not exceeded.
     fn is_harmless(&self, pool: &Pool, end: Millis) -> bool {
         let after = end.max(pool.evaluated);
@@ -84,7 +106,8 @@ impl State {
     }
 
     /// The end of the grace period after `end`, as alerts name it. `None` if there is no grace period.
-    pub(crate) fn grace_stop(&self, end: Millis, grace: u64) -> Option<Millis> {
+    pub(crate) fn grace_stop(&self, pool: &Pool, end: Millis, grace: u64) -> Option<Millis> {
+        let grace = self.grace_after(pool, end, grace);
         (self.has_pool_grace() && grace > 0).then(|| end.plus(grace))
     }
 }

@@ -3,7 +3,7 @@
 //!
 //! **Grace** (`grace.rs`). Suppose 10 licenses have their last day on June 30, with 30 days of grace. On July 10, none
 //! are purchased but 10 are usable, even for a product that starts only then. Its shortage dates from July 1, not from
-//! its start. From July 31 on, a hard limit denies every request.
+//! its start (`shortage.rs`). From July 31 on, a hard limit denies every request. After a final end, it does from July 1.
 //!
 //! **Substitution** (`substitution.rs`). Suppose Premium covers Basic, and 3 Premium and 5 Basic are purchased.
 //! Products use 1 Premium and 7 Basic. Premium lends its 2 spare licenses, so both balances are 0. A second Premium
@@ -15,6 +15,7 @@ mod grace;
 mod limits;
 mod overage;
 mod records;
+mod shortage;
 mod substitution;
 mod supply;
 mod usage;
@@ -22,7 +23,7 @@ mod usage_days;
 
 pub use limits::{BOUNDARIES_PER_APPLY, LICENSES_EXPIRED_SHOWN, MAX_USAGE_DAYS, OUTLOOK, SHORTAGE_GROWTH};
 pub(crate) use overage::highest;
-pub use records::Pool;
+pub use records::{Excess, Pool};
 pub use substitution::Loan;
 pub(crate) use substitution::{net_loans, substitution_groups};
 pub use usage::UsageTotal;
@@ -74,14 +75,17 @@ impl State {
     /// The open alerts about a license in a virtual account, the most severe first.
     #[must_use]
     pub fn pool_alerts(&self, va: VirtualAccountId, license: LicenseId) -> Vec<&Alert> {
-        use AlertKind::{InsufficientLicenses, LicensesDenied, LicensesExpired, LicensesExpiring, LicensesRunningOut};
+        use AlertKind::{
+            InsufficientLicenses, LicensesDenied, LicensesExpired, LicensesExpiring, LicensesRunningOut,
+            LicensesSuspended,
+        };
         let Some(source) = self.pool_alert_source(va, license) else { return Vec::new() };
         let mut key = AlertKey { kind: InsufficientLicenses, source };
         let open = |kind| {
             key.kind = kind;
             self.alert(&key)
         };
-        [InsufficientLicenses, LicensesDenied, LicensesExpired, LicensesExpiring, LicensesRunningOut]
+        [InsufficientLicenses, LicensesDenied, LicensesSuspended, LicensesExpired, LicensesExpiring, LicensesRunningOut]
             .into_iter()
             .filter_map(open)
             .collect()

@@ -20,7 +20,7 @@ pub struct Pool {
     pub in_use: u64,
     /// The quantity that was borrowed (positive) or lent (negative) by substitution.
     pub substitution: i64,
-    /// Since when there are too few licenses.
+    /// Since when there are too few licenses. It is derived anew at each change (`shortage.rs`).
     pub out_of_compliance_since: Option<Millis>,
     /// The last day on which these counts changed. `None` if there was never a purchase or usage. Earlier days are in
     /// the [`crate::UsageHistory`], which outlives the pool.
@@ -37,6 +37,16 @@ pub struct Pool {
     /// How many licenses denied products still need, and the part that was denied because too few were free.
     pub unmet: u64,
     pub unmet_by_shortage: u64,
+    pub excess: Option<Excess>,
+}
+
+/// The part of a shortage that no ended term explains: overage, or licenses that were transferred while in use.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Excess {
+    pub quantity: u64,
+    /// Its grace period begins here. This date never changes.
+    pub since: Millis,
 }
 
 impl Pool {
@@ -95,6 +105,7 @@ impl Pool {
             reported: 0,
             unmet: 0,
             unmet_by_shortage: 0,
+            excess: None,
         }
     }
 

@@ -1,12 +1,12 @@
 //! What a pool has at a time, and until when. No later subject compares the dates of terms: each asks here.
 //!
 //! The answer has three layers. [`Pool::purchased_at`] adds up the terms in force. [`State::usable`] adds those in
-//! their grace period. [`State::lasts_until`] follows the terms of a license and of its substitutes through time.
+//! their grace period ([`Extended`]). [`State::lasts_until`] follows the terms of a license and of its substitutes through time.
 
 use super::{LICENSES_EXPIRED_SHOWN, OUTLOOK, Pool};
-use crate::basics::{AccountId, Cause, Denial, LicenseId, Millis, VirtualAccountId};
+use crate::basics::{Cause, Denial, LicenseId, Millis, VirtualAccountId};
 use crate::state::State;
-use crate::terms::{License, OverUse, Term, next_change, quantity_at};
+use crate::terms::{License, OverUse, Term, TermEnd, next_change, quantity_at};
 use smallvec::SmallVec;
 
 /// Whether the terms of a pool are enough for a rank, and the last and the next time at which they stop being enough.
@@ -14,6 +14,59 @@ pub(crate) struct Coverage {
     pub is_enough: bool,
     pub lost: Option<Millis>,
     pub will_lose: Option<Millis>,
+}
+
+/// The end of a term, and the time at which products stop using it. Sorted by that time.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Lapse {
+    pub stop: Millis,
+    pub end: Millis,
+}
+
+/// The terms of a pool that have started, each extended by its own grace period.
+#[derive(Clone, Copy)]
+pub(crate) struct Extended<'a> {
+    pub pool: &'a Pool,
+    ends: &'a [TermEnd],
+    /// What the policy gives.
+    grace: u64,
+    started_by: Millis,
+}
+
+impl<'a> Extended<'a> {
+    /// The terms that products can still use after `time`.
+    fn usable_after(self, time: Millis) -> impl Iterator<Item = &'a Term> {
+        let is_usable = move |term: &&Term| term.stop(self.ends, self.grace).is_none_or(|stop| time < stop);
+        self.pool.terms.iter().filter(move |term| term.start <= self.started_by).filter(is_usable)
+    }
+
+    pub fn lapses_after(self, time: Millis) -> impl Iterator<Item = Lapse> {
+        let lapse = move |term: &Term| Some(Lapse { stop: term.stop(self.ends, self.grace)?, end: term.end? });
+        self.usable_after(time).filter_map(lapse)
+    }
+
+    /// The ends that have passed, of the terms that are usable after `time`.
+    pub fn past_ends(self, time: Millis) -> impl Iterator<Item = Millis> {
+        self.lapses_after(time).map(|lapse| lapse.end).filter(move |end| *end <= self.started_by)
+    }
+
+    /// The most that the terms which are usable after `time` have given together. A renewal does not add to that.
+    pub fn peak(self, time: Millis) -> u64 {
+        let mut all = SmallVec::<[_; 8]>::from_iter(self.usable_after(time).flat_map(steps));
+        // At the same moment, an end sorts before a start.
+        all.sort_unstable();
+        let quantities = all.into_iter().scan(0, |quantity: &mut i64, (_, change)| {
+            *quantity += change;
+            Some(*quantity)
+        });
+        quantities.max().unwrap_or(0).max(0).unsigned_abs()
+    }
+
+    /// What these terms gave just before `end`.
+    pub fn quantity_before(self, end: Millis, time: Millis) -> u64 {
+        let before = Millis(end.0.saturating_sub(1));
+        self.usable_after(time).filter(|term| term.in_force(before)).map(|term| term.quantity).sum()
+    }
 }
 
 impl Pool {
@@ -25,19 +78,6 @@ impl Pool {
 
     pub(crate) fn purchased_before(&self, at: Millis) -> u64 {
         self.purchased_at(Millis(at.0.saturating_sub(1)))
-    }
-
-    /// The highest quantity within `period` before `now`.
-    pub(crate) fn peak(&self, period: u64, now: Millis) -> u64 {
-        let is_recent = |term: &&Term| term.start <= now && term.end.is_none_or(|end| now < end.plus(period));
-        let mut all = SmallVec::<[_; 8]>::from_iter(self.terms.iter().filter(is_recent).flat_map(steps));
-        // At the same moment, an end sorts before a start.
-        all.sort_unstable();
-        let quantities = all.into_iter().scan(0, |quantity: &mut i64, (_, change)| {
-            *quantity += change;
-            Some(*quantity)
-        });
-        quantities.max().unwrap_or(0).max(0).unsigned_abs()
     }
 
     pub(crate) fn ends(&self) -> impl Iterator<Item = Millis> {
@@ -120,6 +160,12 @@ fn steps(term: &Term) -> impl Iterator<Item = (Millis, i64)> {
 }
 
 impl State {
+    /// The terms of a pool that have started by `started_by`, for products whose policy gives `grace`.
+    pub(crate) fn extended<'a>(&'a self, pool: &'a Pool, grace: u64, started_by: Millis) -> Extended<'a> {
+        let ends = self.license(pool.license).map(|license| &*license.ends).unwrap_or_default();
+        Extended { pool, ends, grace, started_by }
+    }
+
     /// Calls `each` at every start and end of a term, in order, with what is then purchased of each license in `group`.
     fn follow_terms(&self, va: VirtualAccountId, group: &[LicenseId], mut each: impl FnMut(Millis, &[i64])) {
         let mut all = SmallVec::<[(Millis, usize, i64); 8]>::new();
@@ -205,13 +251,12 @@ impl State {
         self.coverage(va, license, self.in_use(va, license), OverUse::Refuse)
     }
 
-    /// When the grace of a holder with this rank is over. `None`: never.
-    pub(crate) fn grace_ends(&self, va: VirtualAccountId, license: &License, rank: u64) -> Option<Millis> {
-        let policy = &license.policy;
-        if !self.has_orders() || !policy.ends() {
+    /// When the terms stop being enough for a holder with this rank, under a policy that then takes licenses away.
+    pub(crate) fn allowed_until(&self, va: VirtualAccountId, license: &License, rank: u64) -> Option<Millis> {
+        if !self.has_orders() || !license.policy.ends() {
             return None;
         }
-        Some(self.lasts_until(va, license.id, rank, policy.over_use)?.plus(policy.grace()))
+        self.lasts_until(va, license.id, rank, license.policy.over_use)
     }
 
     /// The purchased licenses of a pool and those in their grace period, for products that request `requested`. Its
@@ -233,20 +278,29 @@ impl State {
         pool.balance().saturating_add_unsigned(usable - pool.purchased).max(0).unsigned_abs().min(usable)
     }
 
+    /// The pools of a whole account that have terms of a license or a substitute.
+    pub(crate) fn account_pools(&self, license: &License) -> impl Iterator<Item = &Pool> {
+        let (account, ids) = (license.account, self.lenders(license.id).into_iter().chain([license.id]));
+        ids.flat_map(move |id| self.pools_with_terms(account, id))
+    }
+
     /// The end of the unbroken time for which the account has any term of a license or a substitute: the present one,
-    /// or else the last one. `Some(Millis(0))` if no term has started, and `None` if the time has no end.
-    fn account_paid_until(&self, license: &License) -> Option<Millis> {
-        let ids = self.lenders(license.id).into_iter().chain([license.id]);
-        let pools = ids.flat_map(|id| self.pools_with_terms(license.account, id));
-        let mut terms: Vec<_> = pools.flat_map(|pool| &pool.terms).map(|term| (term.start, term.end)).collect();
+    /// or else the last one. It ends at 0 if no term has started. `None` if the time has no end.
+    pub(crate) fn account_lapse(&self, license: &License) -> Option<Lapse> {
+        let grace = license.policy.grace();
+        let mut terms = Vec::new();
+        for pool in self.account_pools(license) {
+            let ends = &self.license(pool.license)?.ends;
+            terms.extend(pool.terms.iter().map(|term| (term.start, term.end, term.stop(ends, grace))));
+        }
         terms.sort_unstable();
-        let mut until = Millis(0);
-        for (start, end) in terms {
-            if start <= until.max(self.meta.expiry) {
-                until = until.max(end?);
+        let mut last = Lapse { stop: Millis(grace), end: Millis(0) };
+        for (start, end, stop) in terms {
+            if start <= last.end.max(self.meta.expiry) {
+                last = Lapse { stop: last.stop.max(stop?), end: last.end.max(end?) };
             }
         }
-        Some(until)
+        Some(last)
     }
 
     /// When a product that enforces its term stops, under a policy that takes no license away. Overage is granted in
@@ -255,45 +309,25 @@ impl State {
         if !self.has_orders() || license.policy.ends() {
             return None;
         }
-        Some(self.account_paid_until(license)?.plus(license.policy.grace()))
+        Some(self.account_lapse(license)?.stop)
     }
 
     /// The denial for a product that enforces its term, after [`Self::enforced_until`].
     pub(crate) fn denial_by_term(&self, va: VirtualAccountId, license: &License) -> Option<Denial> {
         let now = self.meta.expiry;
-        let end = Millis(self.enforced_until(license).filter(|stop| *stop <= now)?.0 - license.policy.grace());
+        self.enforced_until(license).filter(|stop| *stop <= now)?;
+        let end = self.account_lapse(license)?.end;
         let next =
             self.serving_pools(va, license.id).filter_map(|pool| pool.next_start(now)).min().map(Cause::NotStarted);
-        let cause = next.or((end > Millis(0)).then_some(Cause::Ended(end)));
+        let cause = next.or((end > Millis(0)).then(|| self.unless_suspended(license, Cause::Ended(end))));
         Some(cause.map_or(Denial::NotEnough { free: 0 }, |cause| Denial::Unavailable { free: 0, cause }))
     }
 
-    /// The part of a shortage that the end of a term has caused, and no transfer of it or of its renewal.
-    pub(crate) fn shortage_by_term(&self, account: AccountId, pool: &Pool) -> u64 {
-        if !self.has_orders() {
-            return 0;
-        }
-        let Some(since) = pool.out_of_compliance_since else { return 0 };
-        let (now, group) = (self.meta.expiry, &[vec![pool.license], self.lenders(pool.license)].concat());
-        let terms = |va| group.iter().filter_map(move |id| self.pool(va, *id)).flat_map(|pool| &pool.terms);
-        let renewed_elsewhere = |term: &Term| {
-            let others = self.virtual_accounts(account).filter(|other| other.id != pool.va);
-            let next = |other: &Term| (other.series, Some(other.start)) == (term.series, term.end);
-            let gained =
-                |other: &Term| i64::from(next(other)) - i64::from((other.series, other.end) == (term.series, term.end));
-            let sum: i64 = others.flat_map(|other| terms(other.id)).map(|t| gained(t) * t.quantity.cast_signed()).sum();
-            sum.max(0).unsigned_abs()
-        };
-        let ended = terms(pool.va).filter(|term| term.end.is_some_and(|end| since <= end && end <= now));
-        let lost: u64 = ended.map(|term| term.quantity.saturating_sub(renewed_elsewhere(term))).sum();
-        let new: u64 =
-            terms(pool.va).filter(|term| (since..=now).contains(&term.start)).map(|term| term.quantity).sum();
-        lost.saturating_sub(new).min(pool.shortage())
-    }
-
-    /// The latest date until which a holder with this rank can borrow. `None`: any.
-    pub(crate) fn borrowable_until(&self, va: VirtualAccountId, license: &License, rank: u64) -> Option<Millis> {
-        Some(Millis(self.grace_ends(va, license, rank)?.0 - license.policy.grace()))
+    /// `ended`, unless the vendor has suspended a subscription of the license or of a substitute.
+    pub(crate) fn unless_suspended(&self, license: &License, ended: Cause) -> Cause {
+        let serving = self.lenders(license.id).into_iter().filter_map(|id| self.license(id)).chain([license]);
+        let is_suspended = serving.flat_map(|license| &license.ends).any(|end| end.is_suspended);
+        if is_suspended { Cause::Suspended } else { ended }
     }
 
     /// The start or end of a term that explains why a license and its substitutes lack `missing`.
@@ -306,9 +340,9 @@ impl State {
         let terms = Vec::from_iter(pools().flat_map(|pool| &pool.terms).cloned());
         if quantity_at(&terms, now) > 0 {
             let ended = pools().filter_map(Pool::expired).filter(|(_, fewer)| *fewer >= missing);
-            return ended.max().map(|(end, _)| Cause::Ended(end));
+            return ended.max().map(|(end, _)| self.unless_suspended(license, Cause::Ended(end)));
         }
         let next = next_change(&terms, now).map(|(start, _)| Cause::NotStarted(start));
-        next.or_else(|| pools().flat_map(Pool::ends).max().map(Cause::Ended))
+        next.or_else(|| pools().flat_map(Pool::ends).max().map(|end| self.unless_suspended(license, Cause::Ended(end))))
     }
 }

@@ -82,8 +82,12 @@ impl State {
     /// state does not know the instance.
     #[must_use]
     pub fn readmits(&self, former: InstanceId) -> bool {
-        let lost = self.meta.lost_ids.iter().any(|(after, upto)| (after + 1..=*upto).contains(&former.0));
-        lost && !self.readmitted.contains_key(&former) && self.instance(former).is_none()
+        self.is_lost(former.0) && !self.readmitted.contains_key(&former) && self.instance(former).is_none()
+    }
+
+    /// Whether the original server may have assigned this id after the backup.
+    fn is_lost(&self, id: u64) -> bool {
+        self.meta.lost_ids.iter().any(|(after, upto)| (after + 1..=*upto).contains(&id))
     }
 
     /// The identity of an alert about the instances of a virtual account.

@@ -272,13 +272,16 @@ pub struct Registered {
 impl Token {
     /// What a new instance keeps of the token, which it may outlive.
     pub(crate) fn holder(&self) -> Option<Arc<Holder>> {
-        let holder = Holder {
-            user: self.user.clone(),
-            has_fixed_user: !self.user.is_empty(),
-            fixed_group: self.group,
-            ..Holder::default()
-        };
-        (holder != Holder::default()).then(|| Arc::new(holder))
+        Holder::fixed(&self.user, self.group)
+    }
+}
+
+impl Holder {
+    /// The holder of a new instance. `None` if neither a user nor a group is fixed.
+    pub(crate) fn fixed(user: &str, group: Option<GroupId>) -> Option<Arc<Self>> {
+        let holder =
+            Self { user: user.to_owned(), has_fixed_user: !user.is_empty(), fixed_group: group, ..Self::default() };
+        (holder != Self::default()).then(|| Arc::new(holder))
     }
 }
 

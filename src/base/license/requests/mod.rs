@@ -133,13 +133,13 @@ impl State {
                 // The time until a product may enforce does not run while only others over-use the license.
                 let own = instance.over_used(pool) > 0;
                 let out = if own { out } else { out.max(pool.others_complied.min(self.now())) };
-                let grace = match self.license(*license).map(|license| &license.policy).filter(|_| !own) {
-                    None => ENFORCE_AFTER,
-                    Some(policy) if policy.over_use == OverUse::Allow => policy.grace(),
+                let restricts = match self.license(*license).map(|license| &license.policy).filter(|_| !own) {
+                    None => out.plus(ENFORCE_AFTER),
+                    Some(policy) if policy.over_use == OverUse::Allow => self.shortage_stop(pool, out),
                     // Those that are not paid for lose the license. A short grace must not restrict the others.
-                    Some(policy) => policy.grace().max(ENFORCE_AFTER),
+                    Some(policy) => out.plus(policy.grace().max(ENFORCE_AFTER)),
                 };
-                from = from.into_iter().chain([out.plus(grace)]).min();
+                from = from.into_iter().chain([restricts]).min();
             }
         }
         (uncovered, from)

@@ -12,10 +12,7 @@ use crate::terms::{License, OverUse};
 impl State {
     /// How many of its `count` a holder with this rank may keep now.
     pub(crate) fn keeps(&self, va: VirtualAccountId, license: &License, count: u64, rank: u64) -> u64 {
-        let fits = |kept: u64| {
-            let rank = rank.saturating_sub(count - kept);
-            self.grace_ends(va, license, rank).is_none_or(|end| self.meta.expiry < end)
-        };
+        let fits = |kept: u64| !self.grace_is_over(va, license, rank.saturating_sub(count - kept), self.meta.expiry);
         if fits(count) { count } else { highest(count, fits) }
     }
 
@@ -48,8 +45,7 @@ impl State {
     /// Whether more seats are held of a license of this instance than the grace allows at `now`.
     #[must_use]
     pub fn seats_must_end(&self, instance: &Instance, now: Millis) -> bool {
-        let licenses = instance.leased().filter_map(|seat| self.license(seat.license));
-        let mut ends = licenses.filter_map(|l| self.grace_ends(instance.va, l, self.in_use(instance.va, l.id)));
-        ends.any(|end| end <= now)
+        let mut licenses = instance.leased().filter_map(|seat| self.license(seat.license));
+        licenses.any(|license| self.grace_is_over(instance.va, license, self.in_use(instance.va, license.id), now))
     }
 }

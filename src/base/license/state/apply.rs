@@ -4,6 +4,7 @@ use super::{Changes, RecordKey, State};
 use crate::basics::{FEW, InstanceId, LicenseId, Millis, Refusal, VirtualAccountId};
 use crate::products::Registered;
 use crate::requests::Authorization;
+use crate::terms::TermEnds;
 use serde::{Deserialize, Serialize};
 use smallvec::SmallVec;
 use std::sync::Arc;
@@ -45,16 +46,22 @@ pub(crate) struct Apply<'a> {
     /// The state time of this command, and the one before it.
     pub now: Millis,
     pub before: Millis,
-    /// Pools that have changed and are not settled yet ([`Apply::settle_pools`]).
-    pub unsettled: SmallVec<[(VirtualAccountId, LicenseId); FEW]>,
+    /// Pools that have changed and are not settled yet ([`Apply::settle_pools`]), each with its shortage before.
+    pub unsettled: SmallVec<[(VirtualAccountId, LicenseId, u64); FEW]>,
     /// The changed pools with a shortage; see [`Apply::date_shortages`].
     pub short: Vec<(VirtualAccountId, LicenseId)>,
-    /// The ends of terms that the changed pools have just learned of. A new shortage dates from them.
+    /// The ends of terms that the changed pools have just learned of. They can explain a new shortage.
     pub ended: Vec<(VirtualAccountId, LicenseId, Millis)>,
-    /// The licenses that were just granted, if they can take substitutes from others.
+    /// The licenses that were just granted, if they can take substitutes from others. Until data version 9.
     pub taken: Vec<(VirtualAccountId, LicenseId)>,
+    /// The changed pools have lost licenses to a transfer. That has a grace period of its own.
+    pub is_transfer: bool,
     /// The grace periods that the open alerts still name, of licenses whose policy has just changed.
     pub former_graces: Vec<(LicenseId, u64)>,
+    /// See [`crate::Command::WithTermEnds`].
+    pub term_ends: TermEnds,
+    /// See [`crate::Command::WithLostSyncs`].
+    pub lost_after: Option<u64>,
     /// See [`crate::Command::WithSource`].
     pub source: Option<String>,
     /// See [`crate::Command::WithHost`].
@@ -78,7 +85,10 @@ impl<'a> Apply<'a> {
             short: Vec::new(),
             ended: Vec::new(),
             taken: Vec::new(),
+            is_transfer: false,
             former_graces: Vec::new(),
+            term_ends: TermEnds::new(),
+            lost_after: None,
             source: None,
             host: None,
             enforces: false,

@@ -20,7 +20,7 @@ use crate::certificates::{BrowserCertificate, ServerCertificate};
 use crate::command::RequestRecord;
 use crate::demand::{DemandBlock, DemandTotals, DenialRecord, UnmetDemand};
 use crate::history::{AUDIT_BLOCK, AuditEntry, Deleted, EVENT_BLOCK, Event, HistoryGap, MAX_AUDIT, MAX_EVENTS, Topic};
-use crate::metering::Reporter;
+use crate::metering::{KeptUsage, Reporter};
 use crate::pools::{Pool, UsageHistory};
 use crate::products::{Instance, Readmitted, RevocationList, RevokedBlock, Udi};
 use crate::queue::{PastWait, SeparateWait, Waiter};
@@ -231,6 +231,7 @@ records! {
     51 RuleRevision(account: AccountId) = map RuleRevision, rule_revisions;
     52 Denial(number: u64) = map DenialRecord, denials;
     53 SentAdvice(license: LicenseId) = map SentAdvice, sent_advice;
+    54 KeptUsage(account: AccountId, number: u64) = map KeptUsage, kept_usage;
 }
 
 impl State {

@@ -1,9 +1,10 @@
 //! What the vendor has sold. A [`License`] has the vendor's [`Policy`], and each [`Term`] is a quantity between two
 //! dates. Central sends all terms of an account at each synchronization, but administrators have divided them among
 //! virtual accounts. `placement.rs` recognizes each term, so that it stays where it was put, and `renewals.rs` sends
-//! each new term after the one that it continues.
+//! each new term after the one that it continues. `ends.rs` says how much grace follows each term.
 
 mod apply;
+mod ends;
 mod limits;
 mod placement;
 mod policy;
@@ -11,6 +12,8 @@ mod records;
 mod renewals;
 mod versions;
 
+pub(crate) use ends::check_term_ends;
+pub use ends::{TermEnd, TermEnds};
 pub use limits::{
     ENFORCE_AFTER, LEASE_SECONDS, MAX_ATTRIBUTE_BYTES, MAX_ATTRIBUTES, MAX_BORROW_DAYS, MAX_COVERS, MAX_GRACE_DAYS,
     MAX_LABEL, MAX_LABELS, MAX_LICENSES_PER_ACCOUNT, MAX_OPEN_TERMS, MAX_PROOF, MAX_REPORT_DAYS, MAX_TERMS,

@@ -94,6 +94,10 @@ pub enum Copies {
 }
 
 impl Policy {
+    /// The attribute with which a vendor denies products that send no release date. Callers build a policy, so it cannot
+    /// get a field for that.
+    pub const RELEASE_DATE_REQUIRED: (&str, &str) = ("licraft.release-date", "required");
+
     #[must_use]
     pub fn is_default(&self) -> bool {
         *self == Self::default()
@@ -133,6 +137,11 @@ impl Policy {
             || range.from > before.from
             || !range.below.is_empty() && (before.below.is_empty() || range.below < before.below)
             || self.maintenance_until.as_ref().is_some_and(shorter)
+    }
+
+    pub(crate) fn requires_release_date(&self) -> bool {
+        let (name, value) = Self::RELEASE_DATE_REQUIRED;
+        self.maintenance_until.is_some() && self.attributes.get(name).is_some_and(|given| given == value)
     }
 
     /// Why this version may not run. An empty release date is before all others.

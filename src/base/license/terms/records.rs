@@ -1,6 +1,6 @@
 //! Licenses, and the terms for which central has sold them.
 
-use super::{MAX_COVERS, MAX_LICENSES_PER_ACCOUNT, MAX_PROOF, OverUse, Policy};
+use super::{MAX_COVERS, MAX_LICENSES_PER_ACCOUNT, MAX_PROOF, OverUse, Policy, TermEnd};
 use crate::basics::{
     AccountId, LicenseId, MAX_CHAIN, MAX_COUNT, MAX_TAG, MAX_TEXT, Millis, Reason, Refusal, inputs, invalid, names,
     refuse,
@@ -62,6 +62,8 @@ pub struct License {
     pub overage_limit: OverUse,
     /// What was lacking when the newest synchronization began.
     pub shortfall_sent: Option<Shortfall>,
+    /// Sorted. A term that has no entry is followed by the policy's grace period.
+    pub ends: Vec<TermEnd>,
 }
 
 /// The purchased terms of a license from central, for the default virtual account.

@@ -36,6 +36,18 @@ pub struct Token {
     pub rejections: Vec<TokenRejection>,
 }
 
+/// The user and the group that a token has fixed for a product. Its ID certificate has them, because a backup may lack
+/// the instance, the token and the group.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct TokenBinding {
+    /// Can be empty.
+    pub user: String,
+    pub group: Option<GroupId>,
+    /// The virtual account and the name of the group. `None` if it was deleted.
+    pub group_name: Option<(VirtualAccountId, String)>,
+}
+
 /// A product that could not register, because its token had expired, was used up or was revoked.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]

@@ -56,7 +56,7 @@ pub const CENTRAL: Topics = &[
     ("/files", "central.md#synchronize-an-air-gapped-server"),
     ("/import", "import.md"),
     ("/old-licenses", "offline.md#convert-to-smart-licensing"),
-    ("/orders", "central.md#orders"),
+    ("/orders", "central.md#sell"),
     ("/password", "central-operation.md#users-and-tokens"),
     ("/registrations", "central.md#set-up"),
     ("/renewals", "customers.md#renewals"),

@@ -30,7 +30,7 @@ impl Update<'_> {
     }
 
     /// `None`: after the last term.
-    fn end_item(&mut self, item: Place, from: Option<Millis>) {
+    pub(super) fn end_item(&mut self, item: Place, from: Option<Millis>) {
         if let Some(from) = from {
             for place in self.terms(item, |place| !self.book.line(place).is_over(from)) {
                 self.book.edit(place, self.change, |line| line.cancel(from));
@@ -41,7 +41,10 @@ impl Update<'_> {
             }
         }
         self.book.edit(self.book.newest(item), self.change, |line| {
-            line.cancelled = line.ends();
+            if let Some(end) = line.end.filter(|_| line.cancelled.is_none()) {
+                line.cancelled = Some(end);
+                line.final_ends.remove(&end);
+            }
             format!("cancelled after its last day, {}", line.end.unwrap_or_default().last_day())
         });
     }

@@ -2,7 +2,7 @@
 
 use super::{ChangeSubscription, QuantityEvent, Update, perpetual};
 use crate::catalog::{Catalog, Description, PolicyChange};
-use crate::orders::{Place, check_line};
+use crate::orders::{Book, Place, check_line};
 use crate::refusal::{Result, invalid};
 use license::Millis;
 
@@ -78,10 +78,7 @@ impl Update<'_> {
     }
 
     fn change_license(&mut self, item: Place, from: Millis, tag: &str, catalog: &mut Catalog) -> Result<()> {
-        if catalog.get(tag).is_none() {
-            let message = format!("the catalog has no license {tag:?}; add it with `licraft central catalog set`");
-            return Err(invalid("license tag", message));
-        }
+        check_listed(catalog, tag)?;
         let terms = self.remaining_terms(item, from);
         let paid_until = terms.last().and_then(|place| self.book.line(*place).end);
         if let Some(end) = paid_until.filter(|end| from > (*end).max(self.change.now)) {
@@ -92,9 +89,7 @@ impl Update<'_> {
         if !self.is_newest(item, |state| &mut state.license_time) {
             return Ok(());
         }
-        let as_listed =
-            Description { name: None, export_controlled: None, covered_by: None, policy: PolicyChange::default() };
-        self.book.describe(catalog, tag, as_listed)?;
+        self.book.describe_as_listed(catalog, tag)?;
         for place in terms {
             let line = self.book.line(place);
             if from <= line.start || line.tag == tag {
@@ -127,5 +122,20 @@ impl Update<'_> {
         });
         let how = format!("continues {} with", self.book.orders[item.0].id());
         self.book.add(vec![rest], &how, self.change);
+    }
+}
+
+fn check_listed(catalog: &Catalog, tag: &str) -> Result<()> {
+    let message = || format!("the catalog has no license {tag:?}; add it with `licraft central catalog set`");
+    catalog.get(tag).map(|_| ()).ok_or_else(|| invalid("license tag", message()))
+}
+
+impl Book {
+    /// Lets the customer have a license of the catalog.
+    pub(super) fn describe_as_listed(&mut self, catalog: &mut Catalog, tag: &str) -> Result<()> {
+        check_listed(catalog, tag)?;
+        let as_listed =
+            Description { name: None, export_controlled: None, covered_by: None, policy: PolicyChange::default() };
+        self.describe(catalog, tag, as_listed)
     }
 }

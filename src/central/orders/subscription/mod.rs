@@ -1,19 +1,25 @@
 //! A subscription is an order together with all its renewals. Each line of the first order starts one item of it.
 //!
-//! Billing systems deliver their events in any order. So an item remembers the time of the newest event about its
-//! quantity, its license, its cancellation and its suspension, and an older event leaves that part alone.
+//! A billing system sends the whole state (`set.rs`), or one of six events, and delivers them in any order. So an item
+//! remembers the time of the newest event about its quantity, its license, its cancellation and its suspension, and an
+//! older event leaves that part alone.
 
+mod buyer;
 mod cancel;
 mod change;
 mod renew;
 mod request;
+mod set;
+mod state;
 mod status;
 mod suspend;
 
+pub use buyer::subscriber;
 pub use request::*;
+pub use state::*;
 pub use status::*;
 
-use super::{Book, Place};
+use super::{Book, OrderRecord, Place};
 use crate::catalog::Catalog;
 use crate::refusal::{CentralError, Result, invalid};
 use crate::store::Change;
@@ -76,11 +82,15 @@ impl Book {
             SubscriptionAction::Resume(_) => update.resume(&items),
         }
         let warnings = update.warnings;
-        // Steps that have undone each other are no news.
+        self.forget_undone_steps(before);
+        Ok(warnings)
+    }
+
+    /// Steps that have undone each other are no news.
+    fn forget_undone_steps(&mut self, before: Vec<OrderRecord>) {
         for (order, old) in self.orders.iter_mut().zip(before).filter(|(order, old)| order.lines == old.lines) {
             order.history = old.history;
         }
-        Ok(warnings)
     }
 }
 

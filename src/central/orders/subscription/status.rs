@@ -1,7 +1,7 @@
 //! A subscription as a billing system and the web UI see it.
 
 use crate::day::Day;
-use crate::orders::{Holding, LineRow, OrderReply, OrderRow, Quote};
+use crate::orders::{Holding, OrderReply, OrderRow, Quote};
 use schemars::JsonSchema;
 use serde::Serialize;
 use std::fmt;
@@ -19,6 +19,8 @@ pub struct Subscription {
     pub last_day: Option<Day>,
     /// Whether it is cancelled, even if only from a later day.
     pub cancelled: bool,
+    /// Whether its last term is a trial.
+    pub trial: bool,
     /// Oldest first.
     pub orders: Vec<OrderRow>,
     pub holdings: Vec<Holding>,
@@ -30,28 +32,39 @@ pub struct Subscription {
     pub quote: Option<Quote>,
 }
 
-/// Whether a line was cancelled before its first day was over.
-fn is_void(line: &LineRow) -> bool {
-    line.cancelled_from.is_some_and(|day| day <= line.first_day)
-}
-
 impl From<OrderReply> for Subscription {
     fn from(OrderReply { order, holdings, repeated, done, renewals, quote }: OrderReply) -> Self {
         let (id, reference) = (order.id.clone(), order.reference.clone());
         let orders: Vec<_> = [order].into_iter().chain(renewals).collect();
-        let lines: Vec<_> = orders.iter().flat_map(|order| &order.lines).filter(|line| !is_void(line)).collect();
+        let lines: Vec<_> = orders.iter().flat_map(|order| &order.lines).filter(|line| !line.is_void()).collect();
         let last_day = lines.iter().map(|line| line.last_day).max_by_key(|day| (day.is_none(), *day)).flatten();
         let cancelled = lines.iter().filter(|line| line.last_day == last_day).all(|line| line.cancelled_from.is_some());
+        let trial = lines.iter().rfind(|line| line.last_day == last_day).is_some_and(|line| line.trial);
         let has = |status: &&str| lines.iter().any(|line| line.status == *status);
         let open = ["active", "future"].into_iter().find(has);
         let is_suspended = lines.iter().any(|line| line.status == "suspended" && line.last_day == last_day);
+        // A term that is cancelled on its first day is void, but still the last word.
+        let is_refunded =
+            orders.last().is_some_and(|last| last.lines.iter().all(|line| line.is_void() && line.final_end));
         let status = match open {
             Some(status) => status,
             None if is_suspended => "suspended",
-            None if cancelled => "cancelled",
+            None if cancelled || is_refunded => "cancelled",
             None => "ended",
         };
-        Self { id, reference, status: status.into(), last_day, cancelled, orders, holdings, repeated, done, quote }
+        Self {
+            id,
+            reference,
+            status: status.into(),
+            last_day,
+            cancelled,
+            trial,
+            orders,
+            holdings,
+            repeated,
+            done,
+            quote,
+        }
     }
 }
 
@@ -71,6 +84,7 @@ impl fmt::Display for Subscription {
             ("cancelled", _) => f.write_str("is cancelled."),
             ("future", _) if !self.cancelled => f.write_str("has a term that has not started yet."),
             ("suspended", _) => f.write_str("is suspended."),
+            (_, Some(day)) if self.trial => write!(f, "is a trial until {day}."),
             (_, Some(day)) if self.cancelled => write!(f, "is cancelled, and runs until {day}."),
             (_, Some(day)) => write!(f, "is active, and ordered until {day}."),
             (_, None) => f.write_str("is active, and perpetual."),

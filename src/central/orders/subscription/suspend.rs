@@ -6,21 +6,12 @@ use input::shell::word;
 
 impl Update<'_> {
     pub(super) fn suspend(&mut self, items: &[Place]) {
-        let now = self.change.now;
         let mut suspended = Vec::new();
         for &item in items {
             if !self.is_newest(item, |state| &mut state.suspension_time) {
                 continue;
             }
-            for place in self.remaining_terms(item, now) {
-                self.book.edit(place, self.change, |line| {
-                    if !line.is_suspended() {
-                        line.pauses.push(Pause { from: now, until: None });
-                    }
-                    "suspended".into()
-                });
-                suspended.push(place);
-            }
+            suspended.extend(self.pause(item));
         }
         // A suspension withdraws the rules of its line, so the grace period is known only after all items.
         for place in suspended {
@@ -29,12 +20,28 @@ impl Update<'_> {
         }
     }
 
+    /// Returns the suspended lines.
+    pub(super) fn pause(&mut self, item: Place) -> Vec<Place> {
+        let now = self.change.now;
+        let places = self.remaining_terms(item, now);
+        for &place in &places {
+            self.book.edit(place, self.change, |line| {
+                if !line.is_suspended() {
+                    line.pauses.push(Pause { from: now, until: None });
+                }
+                "suspended".into()
+            });
+        }
+        places
+    }
+
     /// Says how long products can still use a suspended line, and how to shorten that.
     fn grace_warning(&self, place: Place) -> Option<String> {
         let now = self.change.now;
         let line = self.book.line(place);
         let tag = &line.tag;
-        let grace_end = line.paused_since(now)?.plus(self.book.policy(tag, now).grace());
+        let since = line.paused_since(now).filter(|since| !line.final_ends.contains(since))?;
+        let grace_end = since.plus(self.book.policy(tag, now).grace());
         if !line.runs(now) || grace_end <= now {
             return None;
         }
@@ -50,18 +57,21 @@ impl Update<'_> {
     }
 
     pub(super) fn resume(&mut self, items: &[Place]) {
-        let now = self.change.now;
         for &item in items {
-            if !self.is_newest(item, |state| &mut state.suspension_time) {
-                continue;
+            if self.is_newest(item, |state| &mut state.suspension_time) {
+                self.unpause(item);
             }
-            for place in self.terms(item, |place| self.book.line(place).is_suspended()) {
-                self.book.edit(place, self.change, |line| {
-                    line.pauses.iter_mut().for_each(|pause| _ = pause.until.get_or_insert(now));
-                    line.pauses.retain(|pause| pause.until > Some(pause.from.max(line.start)));
-                    "resumed".into()
-                });
-            }
+        }
+    }
+
+    pub(super) fn unpause(&mut self, item: Place) {
+        let now = self.change.now;
+        for place in self.terms(item, |place| self.book.line(place).is_suspended()) {
+            self.book.edit(place, self.change, |line| {
+                line.pauses.iter_mut().for_each(|pause| _ = pause.until.get_or_insert(now));
+                line.pauses.retain(|pause| pause.until > Some(pause.from.max(line.start)));
+                "resumed".into()
+            });
         }
     }
 }

@@ -74,7 +74,8 @@ impl proto::calls::Licenses for Service {
         // The names of a repeated request may be gone.
         if let Ok((_, license, vas)) = find(call.view(&after)) {
             let split = before.split_terms((vas[0], license), quantity, start).into_iter().filter(|_| !repeated);
-            detail.moved = split.flat_map(|[moved, _]| moved).map(|moved| term(&moved, after.now())).collect();
+            let moved = split.flat_map(|[moved, _]| moved);
+            detail.moved = moved.filter_map(|moved| Some(term(after.license(license)?, &moved, after.now()))).collect();
             let outlook = |va: &license::VirtualAccount| {
                 let (lowest_balance, at) = after.lowest_balance(va.id, license);
                 Outlook { virtual_account: va.name.clone(), lowest_balance, day: date(at) }
@@ -226,7 +227,7 @@ impl Row for LicenseRow<'_> {
             "alerts" => Value::List(alerts(self.state, pool).map(Value::Text).collect()),
             "outOfComplianceSince" => time_value(pool.out_of_compliance_since),
             "exportControlled" => Value::Flag(license.export_controlled),
-            "terms" => self.terms.get_or_init(|| pool.terms.iter().map(|t| term(t, now)).collect()).into(),
+            "terms" => self.terms.get_or_init(|| pool.terms.iter().map(|t| term(license, t, now)).collect()).into(),
             "policy" if license.policy == license::Policy::default() => (&*DEFAULT_POLICY).into(),
             "policy" => (&**self.policy.get_or_init(|| Box::new(policy(&license.policy)))).into(),
             "unmet" => Value::Number(pool.unmet.into()),
@@ -263,7 +264,7 @@ fn message(state: &State, license: &license::License, va: &license::VirtualAccou
         alerts: alerts(state, pool).map(str::to_owned).collect(),
         out_of_compliance_since: time(pool.out_of_compliance_since),
         export_controlled: license.export_controlled,
-        terms: pool.terms.iter().map(|t| term(t, state.now())).collect(),
+        terms: pool.terms.iter().map(|t| term(license, t, state.now())).collect(),
         policy: Some(policy(&license.policy)),
         unmet: pool.unmet,
         waiting: waiting(state, pool),
@@ -315,9 +316,10 @@ const fn billing(billing: license::Billing) -> Billing {
     }
 }
 
-fn term(term: &license::Term, now: Millis) -> Term {
+fn term(license: &license::License, term: &license::Term, now: Millis) -> Term {
     let status = match term.end {
         _ if now < term.start => TermStatus::NotStarted,
+        Some(end) if end <= now && license.is_suspended(term) => TermStatus::Suspended,
         Some(end) if end <= now => TermStatus::Expired,
         _ => TermStatus::Active,
     };
@@ -329,5 +331,7 @@ fn term(term: &license::Term, now: Millis) -> Term {
         status: status.into(),
         first_day: term.start.day(),
         last_day: term.end.map(Millis::last_day).unwrap_or_default(),
+        last_usable_day: license.stop(term).map(Millis::last_day).unwrap_or_default(),
+        final_end: license.is_final(term),
     }
 }

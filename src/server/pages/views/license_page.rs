@@ -202,11 +202,13 @@ fn terms(pools: &[proto::admin::License]) -> Table {
     let rows = pools.iter().flat_map(|one| {
         one.terms.iter().map(|term| {
             let last_day = if term.end.is_some() { term.last_day.as_str() } else { "perpetual" };
+            let has_grace = term.last_usable_day != term.last_day;
+            let grace = has_grace.then(|| format!("Grace until {}", term.last_usable_day));
             cells![
                 &one.virtual_account,
                 term.quantity,
                 &term.first_day,
-                last_day,
+                Cell::from(last_day).below(grace.or(term.final_end.then(|| "No grace period".to_owned()))),
                 paid(term.billing()),
                 badge(term.status())
             ]
@@ -220,6 +222,7 @@ const fn badge(status: TermStatus) -> Badge {
     match status {
         TermStatus::NotStarted => Badge(Tone::Plain, "Not started"),
         TermStatus::Expired => Badge(Tone::Plain, "Expired"),
+        TermStatus::Suspended => Badge(Tone::Bad, "Suspended"),
         TermStatus::Active | TermStatus::Unspecified => Badge(Tone::Good, "Active"),
     }
 }

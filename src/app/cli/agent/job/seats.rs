@@ -3,6 +3,7 @@
 use super::super::program::{LOOK, say};
 use super::super::{CliError, all_granted, directory};
 use super::Args;
+use agent::DenialCause;
 use agent::message::RefusedLicense;
 use client::environment::Connections;
 use client::{Agent, AgentError, LicenseCount, LicenseLine, Retry, Status, TEMPORARY_DENIALS};
@@ -143,7 +144,7 @@ impl Args {
             all_granted(status).map_err(|error| NoSeats::Permanent(self.with_vendor_hint(error, status)))?;
         }
         let why = Vec::from_iter(status.refused.iter().map(|denial| denial.detail.as_str())).join(" ");
-        let is_expired = status.refused.iter().any(RefusedLicense::is_expired);
+        let is_expired = status.refused.iter().any(is_withheld);
         Err(if is_expired { NoSeats::Expired(why) } else { NoSeats::Taken(why) })
     }
 
@@ -159,6 +160,11 @@ impl Args {
             directory::resolve(&self.connection.dir).display()
         ))
     }
+}
+
+/// Whether only the vendor can help.
+fn is_withheld(denial: &RefusedLicense) -> bool {
+    denial.is_expired() || matches!(denial.denial_cause(), Some(DenialCause::Suspended | DenialCause::NotPurchased))
 }
 
 fn cannot_wait(why: &str, is_expired: bool) -> CliError {

@@ -48,8 +48,8 @@ impl Apply<'_> {
 
     /// The keys of all possible alerts about a virtual account, always in the same order.
     fn alert_keys(&self, id: VirtualAccountId) -> Vec<AlertKey> {
-        let of_pools = [AlertKind::InsufficientLicenses, AlertKind::LicensesExpiring, AlertKind::LicensesExpired];
-        let pools = self.state.pools(id).flat_map(|p| of_pools.map(|kind| self.state.pool_alert_key(kind, p)));
+        let pools =
+            self.state.pools(id).flat_map(|p| AlertKind::OF_POOLS.map(|kind| self.state.pool_alert_key(kind, p)));
         let instances = [AlertKind::FailedToConnect, AlertKind::FailedToRenew];
         let instances = instances.map(|kind| self.state.instances_alert_key(kind, id));
         pools.chain(instances).flatten().collect()

@@ -2,10 +2,10 @@
 
 mod alerts;
 
-use super::{BOUNDARIES_PER_APPLY, Pool, SHORTAGE_GROWTH, UsageDay, UsageHistory, net_loans};
+use super::{BOUNDARIES_PER_APPLY, Excess, Pool, SHORTAGE_GROWTH, UsageDay, UsageHistory, net_loans};
 use crate::alerts::AlertKind;
 use crate::basics::{LicenseId, Millis, Reason, VirtualAccountId, refuse};
-use crate::frozen::version_8;
+use crate::frozen::version_9;
 use crate::history::Subject;
 use crate::state::{Apply, Done, Outcome, State};
 use crate::terms::{Term, normal};
@@ -83,8 +83,9 @@ impl Apply<'_> {
     /// Changes a pool, or creates it. [`Apply::settle_pools`] then updates everything that depends on it.
     pub fn change_pool(&mut self, va: VirtualAccountId, license: LicenseId, change: impl FnOnce(&mut Pool)) {
         let (key, now) = ((va, license), self.state.meta.expiry);
-        change(self.state.pools.edit_or(key, || Pool::empty(va, license, now), self.changes));
-        self.unsettled.push(key);
+        let pool = self.state.pools.edit_or(key, || Pool::empty(va, license, now), self.changes);
+        self.unsettled.push((va, license, pool.shortage()));
+        change(pool);
     }
 
     /// Distributes the spare licenses in a group of licenses.
@@ -105,7 +106,7 @@ impl Apply<'_> {
             return;
         }
         let mut groups: Vec<(VirtualAccountId, Arc<[LicenseId]>)> = Vec::new();
-        for (va, license) in &self.unsettled {
+        for (va, license, _) in &self.unsettled {
             if let Some(group) = self.state.index.groups.get(license)
                 && !groups.iter().any(|(known, members)| (known, &members[0]) == (va, &group[0]))
             {
@@ -116,53 +117,60 @@ impl Apply<'_> {
             self.substitute(va, &group);
         }
         let mut unsettled = std::mem::take(&mut self.unsettled);
-        unsettled.sort_unstable();
-        unsettled.dedup();
-        for (va, license) in unsettled {
-            self.settle(va, license);
+        // The first entry of each pool has its settled shortage.
+        unsettled.sort_by_key(|(va, license, _)| (*va, *license));
+        unsettled.dedup_by_key(|(va, license, _)| (*va, *license));
+        for (va, license, shortage) in unsettled {
+            self.settle(va, license, shortage);
         }
         self.ended.clear();
         self.taken.clear();
+        self.is_transfer = false;
     }
 
-    /// The date of a shortage that the unsettled changes have caused.
-    fn shortage_began(&self, va: VirtualAccountId, license: LicenseId) -> Millis {
-        if !self.state.has_exact_grace() {
-            return version_8::shortage_began(self, va, license);
+    /// The ends that the pools of a license and its connected ones have just learned of.
+    pub fn learned_ends(&self, va: VirtualAccountId, license: LicenseId) -> impl Iterator<Item = Millis> {
+        let is_related =
+            move |own: VirtualAccountId, id: LicenseId| own == va && self.state.group(&license).contains(&id);
+        self.ended.iter().filter(move |(own, id, _)| is_related(*own, *id)).map(|(.., end)| *end)
+    }
+
+    /// Updates the excess of a pool that had the shortage `before`, and returns the date of its present shortage.
+    fn shortage_began(&mut self, va: VirtualAccountId, license: LicenseId, before: u64) -> Option<Millis> {
+        if !self.state.has_term_ends() {
+            return version_9::shortage_began(self, va, license);
         }
-        let is_related = |own: VirtualAccountId, id: LicenseId| own == va && self.state.group(&license).contains(&id);
-        let ends = || self.ended.iter().filter(|(own, id, _)| is_related(*own, *id)).map(|(.., end)| *end);
-        let last = ends().max();
-        if self.state.pool(va, license).is_none_or(|pool| pool.shortage() == 0) {
-            return last.unwrap_or(self.now);
+        let pool = self.state.pool(va, license).filter(|pool| pool.shortage() > 0)?;
+        let shortage = pool.shortage();
+        let known = pool.out_of_compliance_since.or_else(|| self.learned_ends(va, license).max()).unwrap_or(self.now);
+        let mut quantity = pool.excess.map_or(0, |excess| excess.quantity).min(shortage);
+        if self.is_transfer {
+            quantity = shortage.min(quantity + shortage.saturating_sub(before));
+        } else if shortage > before {
+            // An end explains the growth even if its grace period is over by the time the pool learns of it.
+            let just_before = self.learned_ends(va, license).map(|end| Millis(end.0.saturating_sub(1)));
+            let unexplained = self.state.unexplained(pool, just_before.fold(self.state.meta.expiry, Millis::min));
+            quantity = unexplained.min(quantity + shortage - before).max(quantity);
         }
-        // Of several ends, a later one may only have added to the shortage.
-        let cause = |last| {
-            let lost = self.state.present_coverage(va, license).lost;
-            lost.filter(|lost| ends().any(|end| end == *lost)).unwrap_or(last)
-        };
-        let since = last.map_or(self.now, cause);
-        let takers = self.taken.iter().filter(|(own, id)| *id != license && is_related(*own, *id));
-        let began = |id| self.state.grace_began_by(va, self.state.license(license)?, self.state.license(id)?);
-        takers.filter_map(|(_, id)| began(*id)).fold(since, Millis::min)
+        let since = pool.excess.map_or(known, |excess| excess.since);
+        self.state.pools.edit(&(va, license), self.changes)?.excess =
+            (quantity > 0).then_some(Excess { quantity, since });
+        self.state.shortage_date(self.state.pool(va, license)?).or(Some(known))
     }
 
     /// Updates what depends on the counts of a pool: compliance, its alert, and the usage of the day. Removes an empty
     /// pool.
-    fn settle(&mut self, va: VirtualAccountId, license: LicenseId) {
+    fn settle(&mut self, va: VirtualAccountId, license: LicenseId, shortage_before: u64) {
         let key = (va, license);
         let (counts_shortages, follows_growth) = (self.state.has_policies(), self.state.has_orders());
-        let since = self.shortage_began(va, license);
+        let since = self.shortage_began(va, license, shortage_before);
         let Some(pool) = self.state.pools.edit(&key, self.changes) else { return };
         let was_out = pool.out_of_compliance_since.is_some();
-        if pool.shortage() == 0 {
-            (pool.out_of_compliance_since, pool.over_used, pool.others_complied) = (None, 0, Millis(0));
+        pool.out_of_compliance_since = since;
+        if since.is_none() {
+            (pool.excess, pool.over_used, pool.others_complied) = (None, 0, Millis(0));
         } else if !was_out {
-            pool.out_of_compliance_since = Some(since);
             pool.shortages += u64::from(counts_shortages);
-        } else {
-            // A refund can be older than the shortage.
-            pool.out_of_compliance_since = pool.out_of_compliance_since.min(Some(since));
         }
         let grown = follows_growth && pool.note_growth() && was_out;
         let over = pool.note_usage(self.now.0 / Millis::DAY);
@@ -222,6 +230,7 @@ impl Apply<'_> {
             refuse(Reason::Limit, message)
         })?;
         moved.extend(self.state.pool(to, license).into_iter().flat_map(|pool| pool.terms.clone()));
+        self.is_transfer = true;
         self.set_terms(from, license, left);
         self.set_terms(to, license, normal(moved));
         let message =

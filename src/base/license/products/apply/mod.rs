@@ -1,6 +1,8 @@
 //! Changes of product instances by administrators and by time: removed, transferred, expired.
 
+mod binding;
 pub(super) mod copies;
+mod host;
 mod marks;
 mod register;
 mod revocation;

@@ -163,7 +163,8 @@ impl Apply<'_> {
         let free = kept.leaves(self.state.purchased_room(instance, license.id));
         let needed = self.state.lacking(instance, license.id, count);
         let closer = self.state.cause(instance, license, needed).filter(|closer| {
-            cause == Cause::NeverEnough && matches!(closer, Cause::Ended(_) | Cause::NotStarted(_) | Cause::Elsewhere)
+            cause == Cause::NeverEnough
+                && matches!(closer, Cause::Ended(_) | Cause::Suspended | Cause::NotStarted(_) | Cause::Elsewhere)
         });
         Denial::Unavailable { free, cause: closer.unwrap_or(cause) }
     }

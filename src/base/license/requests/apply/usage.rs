@@ -5,7 +5,7 @@ use crate::basics::{
     AccountId, Cause, Denial, FEW, LicenseId, MAX_COUNT, MAX_LICENSES_PER_INSTANCE, MAX_NAME, MAX_TAG, Reason, Refusal,
     RefusedLicense, inputs, refuse,
 };
-use crate::frozen::{version_1, version_5};
+use crate::frozen::{version_1, version_5, version_9};
 use crate::history::{Severity, Subject};
 use crate::products::{Counts, Instance, LastAnswer, LastRequest, Sender};
 use crate::queue::Admission;
@@ -153,12 +153,8 @@ impl Apply<'_> {
                 self.change_use(instance.va, id, before, after);
                 self.log_use(instance, id, before, after, sender.waits);
             }
-            // Each start begins a new shortage, which must not begin a new grace period.
-            if let Some(license) = self.state.license(id).filter(|_| after > before) {
-                self.ended.extend(self.state.grace_began(instance.va, license).map(|at| (instance.va, id, at)));
-                if !self.state.connected(id).is_empty() {
-                    self.taken.push((instance.va, id));
-                }
+            if after > before && !self.state.has_term_ends() {
+                version_9::date_grant(self, instance.va, id);
             }
         }
         wanted.retain(|(_, count)| *count > 0);
@@ -200,9 +196,10 @@ impl Apply<'_> {
         let seats = self.seat_limit(license, sender).filter(|(limit, _)| *limit < asked);
         let seats = seats.map(|(limit, reason)| (limit.max(before), reason));
         let needed = self.state.adds(instance, id, asked) - self.state.adds(instance, id, before);
-        let lasts = self.state.borrowable_until(instance.va, license, self.state.in_use(instance.va, id) + needed);
-        let ended = lasts.is_some_and(|end| end <= self.state.meta.expiry)
-            && self.state.in_grace_period(instance.va, license) == 0;
+        let rank = self.state.in_use(instance.va, id) + needed;
+        let ended =
+            self.state.allowed_until(instance.va, license, rank).is_some_and(|end| end <= self.state.meta.expiry)
+                && self.state.in_grace_period(instance.va, license) == 0;
         let free = self.state.free(instance.va, id).or(ended.then_some(0));
         let allowed = free.map(|free| self.allowed(instance, license, free, needed, admission));
         // After a loss of data, those who still hold a seat come before the queue.
@@ -219,7 +216,9 @@ impl Apply<'_> {
             let cause = awaited.or(is_overage.then_some(Cause::Overage));
             let cause = cause.or_else(|| self.state.cause(instance, license, needed));
             Some((before, cause.map_or(Denial::NotEnough { free }, |cause| Denial::Unavailable { free, cause })))
-        } else if lasts.is_some() && lasts < instance.seat(id).and_then(|seat| seat.until) {
+        } else if let Some(until) = instance.seat(id).and_then(|seat| seat.until)
+            && self.state.borrowable_until(instance.va, license, rank).is_some_and(|latest| latest < until)
+        {
             // The date cannot get shorter, and the higher count is not paid for so long.
             Some((before, Denial::AlreadyBorrowed))
         } else if sender.borrow_days.is_some() && self.state.borrowing_delays_queue(instance, license, asked) {
@@ -232,7 +231,9 @@ impl Apply<'_> {
     /// Why an instance may have none of a license.
     pub fn barred(&self, instance: &Instance, license: &License, release_date: &str) -> Option<Denial> {
         let by_term = || self.enforces.then(|| self.state.denial_by_term(instance.va, license)).flatten();
-        instance.barred(license, release_date).or_else(by_term)
+        let is_undated =
+            release_date.is_empty() && self.state.has_term_ends() && license.policy.requires_release_date();
+        instance.barred(license, release_date).or(is_undated.then_some(Denial::ReleaseDateMissing)).or_else(by_term)
     }
 
     /// Records refused licenses as an event. If the product asks for the same ones again, there is no new event.

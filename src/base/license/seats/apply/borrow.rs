@@ -46,8 +46,8 @@ impl Apply<'_> {
         };
         let limit = self.state.borrowing_limit(instance, license.id).unwrap_or(u64::MAX);
         let until = believed.max(Some(self.now.plus(limit.min(days * Millis::DAY))));
-        let paid = self.state.borrowable_until(instance.va, license, self.state.rank(instance, license.id));
-        let until = until.min(paid.or(until)).max(known.and_then(|seat| seat.until));
+        let latest = self.state.borrowable_until(instance.va, license, self.state.rank(instance, license.id));
+        let until = until.min(latest.or(until)).max(known.and_then(|seat| seat.until));
         Some(Seat {
             license: license.id,
             since: known.map_or(self.now, |seat| seat.since),
@@ -60,7 +60,7 @@ impl Apply<'_> {
 
     /// Whether more are in use than the policy allows.
     fn lacks(&self, va: VirtualAccountId, license: &License) -> bool {
-        self.state.borrowable_until(va, license, self.state.in_use(va, license.id)).is_some_and(|end| end <= self.now)
+        self.state.allowed_until(va, license, self.state.in_use(va, license.id)).is_some_and(|end| end <= self.now)
     }
 
     /// Why a holder cannot borrow its licenses, although the vendor allows borrowing.

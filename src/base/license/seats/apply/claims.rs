@@ -4,6 +4,7 @@ use crate::basics::{Cause, Denial, InstanceId, LicenseId, MARKS_PER_APPLY, Milli
 use crate::products::{Instance, LastAnswer, LastRequest};
 use crate::seats::{Claim, Seat};
 use crate::state::Apply;
+use crate::terms::License;
 use std::sync::Arc;
 
 /// [`Claim::until`] when it has passed, but the license is still paid. It is never due again.
@@ -42,7 +43,7 @@ impl Apply<'_> {
             let (kept, reason) = match (self.barred(instance, license, release_date), instance.claim(id)) {
                 (Some(reason), _) => (0, reason),
                 (None, Some(claim)) if !instance.leases(id) => {
-                    (self.state.keeps(instance.va, license, count, claim.rank), GRACE_OVER)
+                    (self.state.keeps(instance.va, license, count, claim.rank), self.grace_over(license))
                 }
                 _ => continue,
             };
@@ -68,7 +69,7 @@ impl Apply<'_> {
                     break;
                 }
                 let (mut holder, number) = (holder.clone(), holder.id);
-                self.lower(&mut holder, &[(id, kept)], GRACE_OVER);
+                self.lower(&mut holder, &[(id, kept)], self.grace_over(license));
                 self.put_instance(holder);
                 self.note_freed(number, &[id], "its grace period is over");
             }
@@ -88,8 +89,9 @@ impl Apply<'_> {
                 let kept = self.state.keeps(instance.va, license, count, self.state.rank(&instance, id));
                 if kept < count {
                     let (account, tag) = (license.account, license.tag.clone());
-                    self.note_refused(&instance, account, &[RefusedLicense { tag, count, reason: GRACE_OVER }]);
-                    self.lower(&mut instance, &[(id, kept)], GRACE_OVER);
+                    let reason = self.grace_over(license);
+                    self.note_refused(&instance, account, &[RefusedLicense { tag, count, reason }]);
+                    self.lower(&mut instance, &[(id, kept)], reason);
                 }
             }
             self.rank(&mut instance);
@@ -98,6 +100,10 @@ impl Apply<'_> {
             instance.claims = instance.claims.iter().map(|c| Claim { until: ahead(c.license), ..*c }).collect();
             self.put_instance(instance);
         }
+    }
+
+    fn grace_over(&self, license: &License) -> Denial {
+        Denial::Unavailable { free: 0, cause: self.state.unless_suspended(license, Cause::GraceOver) }
     }
 
     /// Sets lower counts that the product has not asked for.
@@ -125,5 +131,3 @@ impl Apply<'_> {
         }
     }
 }
-
-const GRACE_OVER: Denial = Denial::Unavailable { free: 0, cause: Cause::GraceOver };

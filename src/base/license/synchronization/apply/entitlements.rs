@@ -8,8 +8,8 @@ use crate::pools::substitution_groups;
 use crate::state::{Apply, Done, Outcome, State};
 use crate::synchronization::SYNC_DUE;
 use crate::terms::{
-    Entitlement, License, MAX_LICENSES_PER_ACCOUNT, MAX_OPEN_TERMS, MAX_TERMS, Proofs, Term, check_entitlements,
-    check_proofs, normal, share_terms,
+    Entitlement, License, MAX_LICENSES_PER_ACCOUNT, MAX_OPEN_TERMS, MAX_TERMS, Proofs, Term, TermEnds,
+    check_entitlements, check_proofs, check_term_ends, normal, share_terms,
 };
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -87,17 +87,30 @@ impl Apply<'_> {
         let known = self.state.license_by_tag(account, &tag).cloned();
         let old =
             known.clone().unwrap_or_else(|| License { id: LicenseId(self.next_id()), account, ..License::default() });
-        let mut license = License { tag, name, export_controlled, covered_by, policy, ..old };
+        let ends = self.term_ends.remove(&tag).unwrap_or_default();
+        let mut license = License { tag, name, export_controlled, covered_by, policy, ends, ..old };
         if known.as_ref() != Some(&license) {
-            self.former_graces.extend(known.map(|known| (known.id, known.policy.grace())));
+            // Other ends can move the day on which products stop, so that day counts as not announced.
+            let announced = |known: &License| if known.ends == license.ends { known.policy.grace() } else { 0 };
+            self.former_graces.extend(known.map(|known| (known.id, announced(&known))));
             license.revision += u64::from(self.state.has_orders());
             self.state.index.licenses.entry(account).or_default().insert(license.tag.clone(), license.id);
             self.state.licenses.put(license, self.changes);
         }
     }
 
+    pub fn take_response_with(&mut self, ends: &TermEnds, command: &Command) -> Done {
+        check_term_ends(ends)?;
+        self.term_ends = ends.clone();
+        self.take_response(command)
+    }
+
     /// Carries out a response of central. Older proofs would contradict it, so they do not stay.
-    pub fn take_response(&mut self, command: &Command, proofs: &Proofs) -> Done {
+    pub fn take_response(&mut self, command: &Command) -> Done {
+        let (command, proofs) = match command {
+            Command::WithProofs { proofs, command } => (&**command, proofs),
+            _ => (command, &Proofs::default()),
+        };
         check_proofs(proofs)?;
         let (outcome, account) = match command {
             Command::ActivateAccount { account, .. } => (self.activate_account(command)?, account),

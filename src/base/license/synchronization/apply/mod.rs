@@ -46,7 +46,7 @@ impl Apply<'_> {
                 let message = format!("Synchronization {seq} of account \"{name}\" is not finished; finish it first.");
                 Err(refuse(Reason::State, message))
             }
-            None if self.state.waiting_reporters(id).next().is_some() => {
+            None if self.state.waiting_reporters(id).next().is_some() || self.state.lost_usage(id).next().is_some() => {
                 Err(refuse(Reason::NotEmpty, "Usage records wait for central; synchronize first."))
             }
             None => self.freeze(id, true),
@@ -121,7 +121,10 @@ impl Apply<'_> {
         }
         let conversions = outstanding.conversions.clone();
         self.take_verdicts(id, &conversions, &receipts.conversions);
-        let acknowledged = self.acknowledge_records(id, &receipts.totals);
+        if let Some(after) = self.lost_after {
+            self.lose_usage(id, after);
+        }
+        let acknowledged = self.acknowledge_records(id, seq, &receipts.totals);
         let since = self.account(id)?.sync.last_success.unwrap_or(self.now);
         let now = self.now;
         self.change_account(id, |account| {

@@ -1,10 +1,9 @@
 //! Usage records on their way from products to central, and the acknowledgements on their way back.
 
+mod kept;
+
 use super::{MAX_USAGE_RECORDS, Report, Reporter, SYNC_RECORD_BYTES, Stage};
-use crate::basics::{
-    AccountId, MAX_LICENSES_PER_INSTANCE, MAX_MESSAGE, MAX_NAME, MAX_TEXT, Reason, Refusal, VirtualAccountId, inputs,
-    refuse,
-};
+use crate::basics::{AccountId, MAX_MESSAGE, MAX_NAME, MAX_TEXT, Reason, Refusal, VirtualAccountId, inputs, refuse};
 use crate::history::Subject;
 use crate::products::{MAX_INSTANCES, Udi, check_udi, instance_name};
 use crate::state::{Apply, Done, Outcome};
@@ -128,34 +127,36 @@ impl Apply<'_> {
             for (record, delivery) in
                 reporter.records.iter_mut().filter(|(_, delivery)| delivery.stage != Stage::Acknowledged)
             {
-                // The document is JSON in JSON, where a character can take four bytes.
-                bytes += 200 + 4 * (record.tag.len() + reporter.udi.pid.len() + reporter.udi.sn.len());
+                bytes += record.request_bytes(&reporter.udi);
                 delivery.stage = if bytes > SYNC_RECORD_BYTES { Stage::Waiting } else { Stage::Sent };
             }
             changed.push(reporter);
         }
         changed.into_iter().for_each(|reporter| self.put_reporter(reporter));
-        bytes > SYNC_RECORD_BYTES
+        self.resend_usage(account, bytes) > SYNC_RECORD_BYTES
     }
 
     /// Takes the answer of central to the sent records. Returns whether it has acknowledged all.
-    pub fn acknowledge_records(&mut self, account: AccountId, totals: &[u64]) -> bool {
+    pub fn acknowledge_records(&mut self, account: AccountId, seq: u64, totals: &[u64]) -> bool {
         let senders = self.state.reporters(account).filter(|reporter| reporter.sent().next().is_some());
         let senders: Vec<Reporter> = senders.cloned().collect();
-        if senders.iter().flat_map(Reporter::sent).count() != totals.len() {
+        let sent = senders.iter().flat_map(Reporter::sent).count();
+        let resent: usize = self.state.resent_usage(account).map(|kept| kept.records.len()).sum();
+        if sent + resent != totals.len() {
             return false;
         }
-        let mut totals = totals.iter();
+        let mut totals = totals.iter().copied();
         for mut reporter in senders {
-            let sent = reporter.records.iter_mut().filter(|(_, delivery)| delivery.stage == Stage::Sent);
-            for ((record, delivery), total) in sent.zip(totals.by_ref()) {
-                delivery.stage = Stage::Acknowledged;
-                if reporter.totals.len() < MAX_LICENSES_PER_INSTANCE || reporter.totals.contains_key(&record.tag) {
-                    reporter.totals.insert(record.tag.clone(), *total);
-                }
+            let records: Vec<_> = reporter.sent().cloned().collect();
+            for (record, total) in records.iter().zip(totals.by_ref()) {
+                reporter.records.entry(record.clone()).and_modify(|delivery| delivery.stage = Stage::Acknowledged);
+                reporter.set_total(&record.tag, total);
             }
+            self.keep_records(account, seq, &reporter.udi, records);
             self.put_reporter(Reporter { last_acknowledgement: Some(self.now), ..reporter });
         }
+        self.acknowledge_resent_usage(account, seq, totals);
+        self.trim_kept_usage(account);
         true
     }
 
@@ -180,6 +181,7 @@ impl Apply<'_> {
 
     /// Removes all of an account. An event for each of them could push out all other changes, so their sums are added.
     pub fn drop_reporters(&mut self, account: AccountId) {
+        self.drop_kept_usage(account);
         let udis: Vec<_> = self.state.reporters(account).map(|reporter| reporter.udi.clone()).collect();
         let mut sums = BTreeMap::<String, u64>::new();
         for (tag, total) in udis.into_iter().flat_map(|udi| self.drop_reporter(account, udi)) {

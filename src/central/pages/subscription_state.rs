@@ -1,0 +1,94 @@
+//! The form that takes the whole state of a subscription, for a first sale and for every later change.
+
+use super::order_forms::{item_fields, items};
+use super::values::{text, value};
+use crate::catalog::Catalog;
+use crate::orders::{LineRow, OrderAction, Subscription, SubscriptionItem, SubscriptionState};
+use axum::http::Uri;
+use net::Problem;
+use web::fields::{Field, field, hidden};
+use web::form::{Form, query};
+
+pub const PATH: &str = "/subscriptions/set";
+
+/// The lines that the subscription has at its end.
+pub fn last_lines(of: &Subscription) -> Vec<&LineRow> {
+    let lines = of.orders.iter().flat_map(|order| &order.lines);
+    lines.filter(|line| line.last_day == of.last_day && !line.is_void()).collect()
+}
+
+/// Who buys: only a new subscription asks for that.
+fn buyer_fields(existing: Option<&Subscription>, uri: &Uri) -> Vec<Field> {
+    if let Some(of) = existing {
+        return vec![hidden("subscription", &of.id)];
+    }
+    vec![
+        field("subscription", "Subscription ID")
+            .about("reference")
+            .required()
+            .hint("Your own ID, such as that of your billing system, or an invoice number."),
+        field("smart", "Customer name").about("smart account").value(query(uri, "smart")),
+        field("customer", "External ID")
+            .hint("The customer's ID in your billing system. A new ID creates the customer. Leave empty for an existing name."),
+        field("va", "Virtual account").about("virtual account").hint("Needed only if the customer has several."),
+    ]
+}
+
+/// With room for so many `lines`.
+pub fn fields(existing: Option<&Subscription>, catalog: &Catalog, uri: &Uri, lines: usize) -> Vec<Field> {
+    let last = existing.map(last_lines).unwrap_or_default();
+    let status = match existing {
+        Some(of) if matches!(of.status.as_str(), "suspended" | "cancelled") => of.status.as_str(),
+        Some(of) if of.trial => "trial",
+        _ => "active",
+    };
+    let checkbox = |name: &str, label: &str, is_set: bool| {
+        field(name, label).kind("checkbox").value(if is_set { "yes" } else { "" })
+    };
+    let statuses = [
+        ("active", "Active: paid, or a payment is late"),
+        ("trial", "Trial"),
+        ("suspended", "Suspended: withheld from now on"),
+        ("cancelled", "Cancelled or refunded: ends now"),
+    ];
+    let mut fields = buyer_fields(existing, uri);
+    let item =
+        |line: usize| last.get(line - 1).map(|line| (line.tag.clone(), line.quantity.to_string())).unwrap_or_default();
+    fields.extend((1..=lines).flat_map(|line| item_fields(line, catalog, item(line))));
+    fields.extend([
+        field("status", "Status").select(statuses).value(status),
+        field("last", "Paid until")
+            .about("paid until")
+            .kind("date")
+            .value(existing.and_then(|of| of.last_day).map(String::from).unwrap_or_default())
+            .hint("The last paid day, or the last day of the trial (UTC)."),
+        checkbox(
+            "ends",
+            "It ends then: no renewal and no grace period",
+            existing.is_some_and(|of| of.cancelled && of.status == "active"),
+        ),
+        checkbox(
+            "perpetual",
+            "Or perpetual: the licenses never expire",
+            !last.is_empty() && existing.is_some_and(|of| of.last_day.is_none()),
+        ),
+    ]);
+    fields
+}
+
+pub fn request(form: &Form, catalog: &Catalog) -> Result<OrderAction, Problem> {
+    let id =
+        text(form, "subscription").ok_or_else(|| Problem::invalid("give the subscription an ID").at("subscription"))?;
+    let status = value(form, "status")?.ok_or_else(|| Problem::invalid("choose a status").at("status"))?;
+    let items = items(form, catalog)?.into_iter().map(|(tag, quantity)| SubscriptionItem::new(tag, quantity));
+    let state = SubscriptionState {
+        customer: text(form, "customer"),
+        customer_name: text(form, "smart"),
+        virtual_account: text(form, "va"),
+        paid_until: value(form, "last")?,
+        perpetual: text(form, "perpetual").is_some(),
+        ends: text(form, "ends").is_some(),
+        ..SubscriptionState::new(status, items.collect())
+    };
+    Ok(OrderAction::Set(id, state))
+}
