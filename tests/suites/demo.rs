@@ -91,7 +91,15 @@ fn the_demo_has_90_days_of_history_that_end_with_the_numbers_of_the_guides() {
     assert_eq!(customers("silent"), ["Fictional Foods"]);
 
     // The renewal of docs/start.md.
-    lab.central(&["order", "renew", "DEMO-BRANCH-1", "--days", "365"]);
+    lab.central(&[
+        "subscription",
+        "set",
+        "DEMO-BRANCH-1",
+        "--item",
+        "CONFERENCE_PORT=40",
+        "--paid-until",
+        "2035-12-31",
+    ]);
     lab.run(PRIMARY, &["sync", "now"]);
     assert!(!values(&node(&["alert", "list"]), "source").contains("TEST/Regional Office/CONFERENCE_PORT"));
 
