@@ -107,3 +107,27 @@ async fn stale_forms_keep_a_newer_rule_of_the_catalog() {
     let conflict = ann.post(POLICY, &[hidden_fields(&policy), vec![("grace", "7")]].concat()).await;
     conflict.says("Current value: 5 Your value: 7");
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn one_form_sells_a_trial_converts_it_and_cancels_it() {
+    let central = Central::start().await;
+    let mut ann = signed_in(&central, &["ann"]).await;
+    let mut save = async |path: &str, form: &[(&str, &str)], stop: &str| {
+        let confirmation = ann.post(path, &[form, &[("tag", "BASE"), ("quantity", "3")]].concat()).await;
+        confirmation.says(stop);
+        let order = ann.post(path, &hidden_fields(&confirmation)).await.location.unwrap();
+        (ann.get(&order).await, ann.get("/subscriptions/set?order=SUB").await)
+    };
+    let trial =
+        [("subscription", "SUB"), ("customer", "cus_1"), ("smart", "New"), ("status", "trial"), ("last", "2090-01-14")];
+    let (order, form) = save("/subscriptions/set", &trial, "products stop using BASE on 2090-01-15").await;
+    order.says("Subscription SUB is a trial until 2090-01-14");
+    for value in [r#"value="2090-01-14""#, r#"value="3""#, r#"value="trial" selected"#] {
+        assert!(form.text.contains(value), "{value} is not in {}", form.text);
+    }
+    let edit = "/subscriptions/set?order=SUB";
+    let paid = [("subscription", "SUB"), ("status", "active"), ("last", "2091-01-14")];
+    save(edit, &paid, "products stop using BASE on 2091-04-15").await.0.says("is active, and ordered until 2091-01-14");
+    let cancelled = [("subscription", "SUB"), ("status", "cancelled")];
+    save(edit, &cancelled, "server has synchronized").await.0.says("Subscription SUB is cancelled");
+}

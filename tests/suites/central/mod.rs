@@ -31,6 +31,7 @@ mod rollover;
 mod schedules;
 mod shop;
 mod silence;
+mod states;
 mod stripe;
 mod subscriptions;
 mod substitution;
