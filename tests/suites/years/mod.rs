@@ -3,6 +3,7 @@
 //! `LICRAFT_YEARS_FIRST` is the first seed, and `LICRAFT_YEARS_SEEDS` the number of seeds.
 
 mod cases;
+mod ends;
 mod grace;
 mod life;
 mod model;
@@ -22,7 +23,7 @@ const NEVER: u64 = u64::MAX;
 const START: u64 = 21_915 * DAY;
 const PLACES: [&str; 3] = ["Default", "Lab", "Plant"];
 
-/// Its run has all that is [`EXPECTED`].
+/// This seed and the next three have all that is [`EXPECTED`], and each of the four sets of grace periods.
 const FIRST_SEED: u64 = 7;
 
 /// A run in which one of these never happens shows too little.
@@ -33,14 +34,14 @@ const EXPECTED: &str = "order, future order, repeated order, renewal, late renew
     taken back, ended offline, learned of its removal, old report, scheduled synchronization, renewal arrived in time, \
     renewal from today, rule of a line, rename, restore, reconnection, checkout, checkout in the grace, checkout denied, \
     subscription renewal, subscription change, suspension, resumption, cancellation, reactivation, outdated event, \
-    forged response";
+    forged response, final end, borrowed into the grace, renewal during a suspension, change during a suspension";
 
 #[test]
 fn three_years_agree_with_the_model() {
     let setting = |name, default: u64| std::env::var(name).map_or(default, |text: String| text.parse().unwrap());
     let first = setting("LICRAFT_YEARS_FIRST", FIRST_SEED);
     let (mut seen, mut faults) = (BTreeMap::<_, u64>::new(), Vec::new());
-    for seed in first..first + setting("LICRAFT_YEARS_SEEDS", if testkit::all() { 12 } else { 1 }) {
+    for seed in first..first + setting("LICRAFT_YEARS_SEEDS", if testkit::all() { 12 } else { 4 }) {
         println!("seed {seed}");
         let model = life::live(seed, 3 * 365);
         model.seen.into_iter().for_each(|(what, times)| *seen.entry(what).or_default() += times);

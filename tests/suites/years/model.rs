@@ -88,6 +88,11 @@ pub struct Model {
     pub owed: BTreeMap<(usize, Tag), u64>,
     pub reserved: BTreeMap<(usize, Tag, &'static str), u64>,
     pub holders: BTreeMap<u64, Holder>,
+    /// When a transfer has begun a shortage, and how many of its licenses are still in use.
+    pub transferred_in_use: BTreeMap<(usize, Tag), (u64, u64)>,
+    /// By series: the final cancellation at central, and as it was at the last synchronization.
+    pub final_ends: BTreeMap<u64, u64>,
+    pub known_final_ends: BTreeMap<u64, u64>,
     pub short_since: BTreeMap<(usize, Tag), u64>,
     pub seen: BTreeMap<&'static str, u64>,
     /// Each broken rule, with the first day. The run goes on, to find the others.
@@ -121,7 +126,7 @@ impl Model {
         }
     }
 
-    fn related(&self, one: Tag, other: Tag) -> bool {
+    pub fn related(&self, one: Tag, other: Tag) -> bool {
         one == other || self.covers && matches!((one, other), (PRO, BASE) | (BASE, PRO))
     }
 
@@ -131,7 +136,10 @@ impl Model {
 
     /// Purchased minus taken, after substitution.
     fn balance(&self, place: usize, tag: Tag, time: u64, taken: impl Fn(Tag) -> u64) -> i64 {
-        let own = |tag| self.plan.at(place, tag, time) as i64 - taken(tag) as i64;
+        self.substituted(tag, |tag| self.plan.at(place, tag, time) as i64 - taken(tag) as i64)
+    }
+
+    fn substituted(&self, tag: Tag, own: impl Fn(Tag) -> i64) -> i64 {
         match tag {
             BASE if self.covers => own(BASE) + own(PRO).max(0),
             PRO if self.covers && own(PRO) > 0 => (own(PRO) + own(BASE).min(0)).max(0),
@@ -139,13 +147,13 @@ impl Model {
         }
     }
 
-    fn room(&self, place: usize, tag: Tag, count: Count) -> i64 {
+    pub fn room(&self, place: usize, tag: Tag, count: Count) -> i64 {
         self.balance(place, tag, self.now, |tag| self.sum(place, tag, count))
     }
 
     /// How many licenses have ended in these virtual accounts within `grace`.
     fn graced(&self, places: &[usize], tag: Tag, grace: u64) -> u64 {
-        self.plan.peak(places, tag, self.now - grace, self.now) - self.plan.peak(places, tag, self.now, self.now)
+        self.plan.usable(places, tag, grace, self.now) - self.plan.peak(places, tag, self.now, self.now)
     }
 
     /// The most that the grace period adds to the room of a pool.
@@ -169,7 +177,7 @@ impl Model {
         let &Holder { place, tag, wants, .. } = checkout;
         let works = shown.count == wants;
         if tag == OPEN {
-            let is_covered = self.plan.peak(&[0, 1, 2], tag, self.now - self.grace[tag], self.now) > 0;
+            let is_covered = self.plan.usable(&[0, 1, 2], tag, self.grace[tag], self.now) > 0;
             self.require(works == is_covered, "a checkout works exactly until the grace is over", tag);
         } else if self.grace_has_room(checkout, wants as i64) {
             self.require(works, "a checkout starts during the grace", tag);
@@ -204,12 +212,31 @@ impl Model {
             let lacks = self.lacks(place, tag).saturating_sub(ended.map(|part| part.quantity).sum());
             self.owed.entry(key).and_modify(|owed| *owed = lacks.min(*owed));
             self.short_since.entry(key).and_modify(|known| *known = since.min(*known));
+            let lacks = self.lacks(place, tag);
+            self.transferred_in_use.entry(key).and_modify(|(_, held)| *held = lacks.min(*held));
             if self.room(place, tag, booked) >= 0 {
                 self.short_since.remove(&key);
-            } else if *self.short_since.entry(key).or_insert(since) + self.grace[tag] <= self.now {
+                continue;
+            }
+            self.short_since.entry(key).or_insert(since);
+            if !self.is_in_grace(place, tag) {
                 self.holders.values_mut().filter(|h| (h.place, h.tag) == key).for_each(|h| h.overdue = true);
             }
         }
+    }
+
+    /// "Products keep their licenses as long as the terms, each extended by its grace period, cover the use. If a
+    /// transfer caused the shortage, its grace period starts at the transfer."
+    fn is_in_grace(&self, place: usize, tag: Tag) -> bool {
+        let grace = self.grace[tag];
+        let own = |tag| self.plan.usable(&[place], tag, grace, self.now) as i64 - self.sum(place, tag, booked) as i64;
+        let transferred = self.transferred_in_use.get(&(place, tag));
+        let transferred = transferred.filter(|(at, _)| self.now < at + grace && !self.has_final_end(tag));
+        self.substituted(tag, own) + transferred.map_or(0, |(_, held)| *held as i64) >= 0
+    }
+
+    fn has_final_end(&self, tag: Tag) -> bool {
+        self.plan.0.iter().any(|part| self.related(part.tag, tag) && part.final_end < NEVER)
     }
 
     /// How many more a product must get.
@@ -263,28 +290,11 @@ impl Model {
         };
         let (uses, told) = (shown.count, shown.clone());
         self.holders.insert(id, Holder { uses, told, heard: now, ends, free_by, overdue: false, ..old });
-        for short in TAGS {
-            if grew
-                && (short == tag || short == BASE && self.related(short, tag))
-                && self.room(place, short, booked) < 0
-            {
-                self.date_back_shortage(place, short, self.grace[tag].max(self.grace[short]));
-            }
-        }
         self.count("granted by substitution", grew && self.sum(place, tag, used) > self.plan.at(place, tag, now));
         if shown.count > 0 && tag != OPEN {
             self.judge_dates(&old, &shown, borrow);
         }
         self.note_shortages(now);
-    }
-
-    /// A grant during the grace period does not start a new one, not even for the license that it displaces.
-    fn date_back_shortage(&mut self, place: usize, tag: Tag, grace: u64) {
-        let parts = self.plan.0.iter().filter(|part| part.place == place && self.related(part.tag, tag));
-        let ends = parts.map(|part| part.end).filter(|end| *end <= self.now && self.now < end + grace);
-        if let Some(end) = ends.min().map(|end| self.now.min(end + grace - self.grace[tag])) {
-            self.short_since.entry((place, tag)).and_modify(|since| *since = end.min(*since)).or_insert(end);
-        }
     }
 
     fn judge_growth(&mut self, &Holder { place, tag, label, .. }: &Holder, more: i64) {
@@ -330,18 +340,21 @@ impl Model {
         let for_all = self.runs_out(place, tag, |tag| self.sum(place, tag, booked));
         let alone = self.runs_out(place, tag, |other| if other == tag { shown.count } else { 0 });
         self.require((for_all..=alone).contains(&shown.paid_until.max(now)), "an answer says what is paid", tag);
-        let [least, most] = [for_all, alone].map(|end| end.saturating_add(self.grace[tag]));
+        let least = for_all.saturating_add(if self.has_final_end(tag) { 0 } else { self.grace[tag] });
+        let most = alone.saturating_add(self.grace[tag]);
         self.require(shown.valid_until <= most, "an answer ends with the grace", tag);
         if for_all > now {
             self.require(shown.compliant, "what is paid for is in compliance", tag);
             self.require(shown.valid_until >= least.min(now + ANSWER_LIFE), "an answer includes the grace", tag);
-            let expected = borrow.map(|until| until.min(for_all));
+            let expected = borrow.map(|until| until.min(least));
             let is_owed = tag == SEAT && self.kept(place, tag, used, |other| other != old.label) > 0;
-            let is_reserved = is_owed && shown.refusal.contains("Rule: reserve");
+            // A response has one denial for each license, so that of a lower count hides the rule.
+            let is_reserved = is_owed && (shown.refusal.contains("Rule: reserve") || shown.count < old.wants);
             self.require(is_reserved || shown.borrowed_until >= expected, "what is paid for can be borrowed", tag);
         }
         if shown.borrowed_until > old.told.borrowed_until {
-            self.require(shown.borrowed_until <= Some(alone), "nothing is borrowed beyond the last day", tag);
+            self.require(shown.borrowed_until <= Some(most), "nothing is borrowed beyond the grace", tag);
+            self.count("borrowed into the grace", shown.borrowed_until > Some(alone));
             self.require(self.lacks(place, tag) == 0, "nothing is borrowed while licenses are missing", tag);
             self.count(if shown.borrowed_until < borrow { "borrowed until the last day" } else { "borrowed" }, true);
         }
@@ -387,9 +400,9 @@ impl Model {
             replaced if replaced > heard => Some((&former.plan, self.now)),
             replaced => (former.by_transfer && replaced > from).then_some((&former.plan, replaced)),
         });
-        let quantities = former.chain([(&self.plan, self.now)]).flat_map(|(plan, to)| {
-            let dates = plan.dates(from, move |part| part.place == place && part.tag == tag);
-            dates.filter(move |time| *time <= to).map(move |time| plan.at(place, tag, time))
+        let quantities = former.chain([(&self.plan, self.now)]).map(|(plan, to)| match to == self.now {
+            true => plan.usable(&[place], tag, grace, to),
+            false => plan.peak(&[place], tag, from, to),
         });
         quantities.max().unwrap()
     }

@@ -3,7 +3,7 @@
 //! No rule says which terms a transfer takes, or which virtual account bears a reduction. So the model reads the
 //! server's choice, as a [`Plan`], and judges it.
 
-use super::model::{Model, Tag};
+use super::model::{Model, TAGS, Tag, booked};
 use super::{DAY, NEVER, day};
 
 /// How far back terms matter: more than the longest grace.
@@ -55,12 +55,22 @@ pub struct Part {
     pub start: u64,
     pub end: u64,
     pub quantity: u64,
+    /// A final end of its subscription, at or after its own end.
+    pub final_end: u64,
+}
+
+impl Part {
+    /// "No grace period follows a final end, not even that of an earlier term of the subscription."
+    pub fn stop(&self, grace: u64) -> u64 {
+        self.end.saturating_add(grace).min(self.final_end)
+    }
 }
 
 impl std::fmt::Debug for Part {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let Self { tag, place, series, start, end, quantity } = self;
-        write!(f, "{quantity} {tag} in {place} #{series} {}..{}", day(*start), day(*end))
+        let Self { tag, place, series, start, end, quantity, final_end } = self;
+        write!(f, "{quantity} {tag} in {place} #{series} {}..{}", day(*start), day(*end))?;
+        if *final_end < NEVER { write!(f, " final {}", day(*final_end)) } else { Ok(()) }
     }
 }
 
@@ -85,6 +95,13 @@ impl Plan {
     pub fn peak(&self, places: &[usize], tag: Tag, from: u64, to: u64) -> u64 {
         let dates = self.dates(from, |part| part.tag == tag).filter(|time| *time <= to);
         dates.map(|time| places.iter().map(|place| self.at(*place, tag, time)).sum()).max().unwrap()
+    }
+
+    /// The most that these virtual accounts have had together, of the terms whose grace period is not over at `now`.
+    pub fn usable(&self, places: &[usize], tag: Tag, grace: u64, now: u64) -> u64 {
+        let parts =
+            self.0.iter().filter(|part| part.tag == tag && places.contains(&part.place) && now < part.stop(grace));
+        Self(parts.cloned().collect()).peak(places, tag, now - grace, now)
     }
 
     /// `from`, and the later times at which a quantity can change.
@@ -118,6 +135,11 @@ impl Model {
     pub fn synchronized(&mut self, plan: Plan) {
         let since = std::mem::replace(&mut self.synchronized, self.now);
         self.known = self.lines.iter().filter(|line| line.end > self.now - MEMORY).cloned().collect();
+        // A term that was suspended before its start never was anywhere, so its series returns to the term before.
+        let stays = |old: &Part| plan.0.iter().any(|new| (new.series, new.start) == (old.series, old.start));
+        for gone in self.plan.0.iter().filter(|old| (since..=self.now).contains(&old.start) && !stays(old)) {
+            self.homes.remove(&gone.series);
+        }
         self.adopt(plan, false);
         self.follow_series(since);
         self.note_shortages(since);
@@ -141,7 +163,12 @@ impl Model {
                 self.directed.push((series, start));
             }
         }
+        let related = || TAGS.into_iter().filter(|other| self.related(other, tag));
+        let covered: Vec<_> = related().filter(|tag| self.room(from, tag, booked) >= 0).collect();
         self.adopt(plan, true);
+        for tag in covered {
+            self.transferred_in_use.insert((from, tag), (self.now, self.lacks(from, tag)));
+        }
         self.given.push((from, tag, start));
         *self.owed.entry((from, tag)).or_default() += self.lacks(from, tag) - lacked;
         self.note_shortages(self.now);

@@ -3,7 +3,7 @@
 use super::life::Life;
 use super::model::{BASE, LEASE, OPEN, PRO, SEAT, Tag};
 use super::orders::Line;
-
+use super::subscriptions::Stop;
 use super::{DAY, NEVER, SECOND, START, day};
 use central::admin::{
     AddOrder, Booking, CancelOrder, ChangeOrder, Day, Grace, NewLine, OperateRequest, OrderAction, OrderRequest,
@@ -27,11 +27,14 @@ impl Life {
         (start / DAY + self.pick([14, 30, 30, 60, 90, 90, 365]).unwrap()) * DAY
     }
 
-    /// A line whose subscription is not stopped.
+    /// A line whose subscription is not cancelled. Suspensions are short, so their lines are preferred.
     pub fn line(&mut self, fits: impl Fn(&Line) -> bool) -> Option<(usize, Line)> {
-        let fits = |line: &Line| fits(line) && !self.stopped.contains_key(&line.series);
-        let lines = self.model.lines.iter().cloned().enumerate().filter(|(_, line)| fits(line));
-        self.pick(lines.collect::<Vec<_>>())
+        let fits = |line: &Line| fits(line) && !matches!(self.stopped.get(&line.series), Some(Stop::Cancellation));
+        let mut lines: Vec<_> = self.model.lines.iter().cloned().enumerate().filter(|(_, line)| fits(line)).collect();
+        if lines.iter().any(|(_, line)| self.stopped.contains_key(&line.series)) {
+            lines.retain(|(_, line)| self.stopped.contains_key(&line.series));
+        }
+        self.pick(lines)
     }
 
     pub fn reference(&self) -> String {
@@ -127,6 +130,7 @@ impl Life {
         let due =
             |line: &Line| !line.cancelled && !line.renewed && (now - 15 * DAY..now + 40 * DAY).contains(&line.end);
         let Some((index, old)) = self.line(due) else { return };
+        self.model.count("renewal during a suspension", self.stopped.contains_key(&old.series));
         let first_day = (old.end + DAY < now && self.random.random_bool(0.5)).then(|| Day::of(Millis(now)));
         self.model.count("renewal from today", first_day.is_some());
         let start = first_day.map_or(old.end, |day| day.start().0);
@@ -165,7 +169,8 @@ impl Life {
     /// Gives a line another quantity. 0 is a refund.
     pub fn change(&mut self, quantity: u64) {
         let (time, from) = self.soon();
-        let Some((index, old)) = self.line(|line| ![0, quantity].contains(&line.at(time.max(line.start)))) else {
+        let Some((index, old)) = self.line(|line| ![0, quantity].contains(&line.ordered_at(time.max(line.start))))
+        else {
             return;
         };
         let (time, reference, line) = (time.max(old.start), Some(self.reference()), Some(old.number));

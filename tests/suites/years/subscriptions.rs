@@ -3,7 +3,9 @@
 use super::life::Life;
 use super::orders::Line;
 use super::{DAY, NEVER, SECOND, day};
-use central::admin::{CancelSubscription, ChangeSubscription, Day, OrderAction, SubscriptionAction, SubscriptionEvent};
+use central::admin::{
+    Booking, CancelSubscription, ChangeSubscription, Day, OrderAction, SubscriptionAction, SubscriptionEvent,
+};
 use license::Millis;
 use rand::RngExt;
 
@@ -46,12 +48,13 @@ impl Life {
     /// A line that runs at `time`, in a subscription without a refund.
     fn subscription(&mut self, time: u64) -> Option<Line> {
         let refunded: Vec<_> = self.model.lines.iter().filter(|line| line.cancelled).map(|line| line.series).collect();
-        Some(self.line(|line| line.at(time) > 0 && !refunded.contains(&line.series))?.1)
+        Some(self.line(|line| line.ordered_at(time) > 0 && !refunded.contains(&line.series))?.1)
     }
 
     pub fn change_subscription(&mut self) {
         let ((time, from), quantity) = (self.soon(), self.random.random_range(1..=5));
         let Some(Line { series, tag, .. }) = self.subscription(time) else { return };
+        self.model.count("change during a suspension", self.stopped.contains_key(&series));
         self.did("subscription change", format!("{quantity} {tag} #{series} from {}", day(time)));
         let mut change = ChangeSubscription::default();
         (change.event, change.quantity, change.from) = (self.event(series), Some(quantity), from.map(Day::start));
@@ -61,10 +64,18 @@ impl Life {
 
     pub fn stop_subscription(&mut self) {
         let now = self.model.now;
-        let Some(Line { series, tag, .. }) = self.subscription(now) else { return };
+        let running = self.subscription(now).filter(|line| !self.stopped.contains_key(&line.series));
+        let Some(Line { series, tag, .. }) = running else { return };
         let (stop, kind) = self.pick([(Stop::Suspension, "suspension"), (Stop::Cancellation, "cancellation")]).unwrap();
         self.did(kind, format!("{tag} #{series}"));
-        self.send_event(series, stop.action(self.event(series)));
+        let order = self.first_line(series).order.clone();
+        let mut booking = Booking::from(OrderAction::Subscription(order, stop.action(self.event(series))));
+        booking.options.is_final = matches!(stop, Stop::Cancellation) && self.random.random_bool(0.6);
+        if booking.options.is_final {
+            self.did("final end", format!("#{series}"));
+            self.model.final_ends.insert(series, now);
+        }
+        self.send(booking);
         self.terms(series).for_each(|line| line.pauses.push((now, NEVER)));
         self.stopped.insert(series, stop);
     }
@@ -79,6 +90,7 @@ impl Life {
         };
         self.did(kind, format!("#{series}"));
         self.send_event(series, action);
+        self.model.final_ends.remove(&series);
         self.terms(series).flat_map(|line| &mut line.pauses).for_each(|(_, until)| *until = now.min(*until));
         if self.random.random_bool(0.5) {
             self.did("outdated event", format!("#{series}"));

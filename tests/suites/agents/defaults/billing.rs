@@ -6,8 +6,9 @@ use rand::RngExt;
 use rand::rngs::StdRng;
 use rand::seq::SliceRandom;
 
-/// The default grace period.
-const GRACE_DAYS: i64 = 90;
+/// The default grace period of a monthly subscription.
+const GRACE_DAYS: i64 = 30;
+const TRIAL_DAYS: i64 = 30;
 
 /// How one month is paid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -17,47 +18,56 @@ enum Payment {
     SameDay,
     Late,
     Twice,
-    /// A chargeback is won, and its two events arrive in the wrong order.
+    /// A dispute is won, and its two states arrive in the wrong order.
     OutOfOrder,
     /// The customer comes back only after the grace period.
     NotAtAll,
+    /// The customer has cancelled the month before, and comes back some days after its end.
+    AfterCancellation,
+    /// The month before was refunded halfway.
+    AfterRefund,
 }
 
 pub struct Subscription {
     pub tag: &'static str,
     /// The first day that is not paid for.
     pub unpaid_from: Date,
-    /// Whether the present term follows an earlier one.
-    pub is_renewed: bool,
+    /// No grace period follows the present term.
+    pub is_final: bool,
+    pub is_refunded: bool,
     payments: Vec<Payment>,
     /// The next payment, and the day in whose afternoon it is made.
     next: (Payment, Date),
-    invoices: u32,
 }
 
 impl Subscription {
-    /// Each kind of payment comes within the first six.
+    /// It starts as a trial, which is paid on its last day. Each kind of payment comes within the next eight.
     pub fn new(tag: &'static str, first_day: Date, random: &mut StdRng) -> Self {
         use Payment::*;
-        let mut payments = vec![OnTime, SameDay, Late, Twice, OutOfOrder, NotAtAll];
+        let mut payments = vec![SameDay, Late, Twice, OutOfOrder, NotAtAll, AfterCancellation, AfterRefund];
         payments.shuffle(random);
-        let unpaid_from = first_day + 1.month();
-        let mut new = Self { tag, unpaid_from, is_renewed: false, payments, next: (OnTime, first_day), invoices: 0 };
+        payments.push(OnTime);
+        let (unpaid_from, next) = (first_day + TRIAL_DAYS.days(), (OnTime, first_day));
+        let mut new = Self { tag, unpaid_from, is_final: true, is_refunded: false, payments, next };
         new.plan(random);
         new
     }
 
-    pub fn order(&self) -> String {
-        let tag = self.tag;
+    pub fn trial(&self, today: Date) -> String {
+        self.state("--status trial", today, 6)
+    }
+
+    fn state(&self, options: &str, today: Date, hour: u8) -> String {
+        let (tag, paid_until) = (self.tag, self.unpaid_from - 1.day());
         format!(
-            "central order add --smart-account Example --virtual-account Default --license {tag} --quantity 2 --months 1 \
-             --reference SUB-{tag}"
+            "central subscription set SUB-{tag} --customer cus_1 --customer-name Example --item {tag}=2 {options} \
+             --paid-until {paid_until} --yes --event-time {today}T{hour:02}:00:00Z"
         )
     }
 
     /// The last day on which the product works.
     pub fn last_day(&self) -> Date {
-        self.unpaid_from + (GRACE_DAYS - 1).days()
+        self.unpaid_from + (if self.is_final { 0 } else { GRACE_DAYS } - 1).days()
     }
 
     pub fn has_had_every_payment(&self) -> bool {
@@ -70,40 +80,45 @@ impl Subscription {
         let delay = match payment {
             Payment::OnTime | Payment::Twice | Payment::OutOfOrder => -1,
             Payment::SameDay => 0,
-            Payment::Late => random.random_range(2..25),
+            Payment::Late => random.random_range(2..12),
             Payment::NotAtAll => GRACE_DAYS + random.random_range(4..10),
+            Payment::AfterCancellation => random.random_range(4..10),
+            Payment::AfterRefund => -5,
         };
         self.next = (payment, self.unpaid_from + delay.days());
     }
 
     /// The commands of this afternoon.
     pub fn bill(&mut self, today: Date, random: &mut StdRng) -> Vec<String> {
-        let (payment, day) = self.next;
-        if day != today {
-            return Vec::new();
+        match self.next {
+            (_, day) if day == today => self.pay(today, random),
+            (Payment::AfterCancellation, _) if !self.is_final && today + 15.days() >= self.unpaid_from => {
+                self.is_final = true;
+                vec![self.state("--ends", today, 12)]
+            }
+            (Payment::AfterRefund, _) if !self.is_final && today + 12.days() >= self.unpaid_from => {
+                (self.unpaid_from, self.is_final, self.is_refunded) = (today + 1.day(), true, true);
+                vec![self.state("--status cancelled", today, 12)]
+            }
+            _ => Vec::new(),
         }
-        self.invoices += 1;
-        let (tag, invoice) = (self.tag, self.invoices);
-        let event = |verb: &str, hour: u8| {
-            format!(
-                "central subscription {verb} SUB-{tag} --reference {tag}-{invoice}-{verb} --yes --event-time {today}T{hour}:00:00Z"
-            )
-        };
-        let mut renewal = format!("{} --months 1", event("renew", 12));
-        if payment == Payment::NotAtAll {
-            // Months keep the day on which they have begun, which must be one that every month has.
-            self.unpaid_from = today.with().day(today.day().min(28)).build().unwrap();
-            renewal += &format!(" --first-day {}", self.unpaid_from);
+    }
+
+    fn pay(&mut self, today: Date, random: &mut StdRng) -> Vec<String> {
+        let payment = self.next.0;
+        if matches!(payment, Payment::NotAtAll | Payment::AfterCancellation | Payment::AfterRefund) {
+            self.unpaid_from = today;
         }
         self.unpaid_from += 1.month();
-        self.is_renewed = true;
+        (self.is_final, self.is_refunded) = (false, false);
         self.payments.pop();
         self.plan(random);
-        println!("{today} {tag}: {payment:?}, unpaid from {}", self.unpaid_from);
+        println!("{today} {}: {payment:?}, unpaid from {}", self.tag, self.unpaid_from);
+        let paid = self.state("", today, 14);
         match payment {
-            Payment::Twice => vec![renewal.clone(), renewal],
-            Payment::OutOfOrder => vec![renewal, event("resume", 14), event("suspend", 13)],
-            _ => vec![renewal],
+            Payment::Twice => vec![paid.clone(), paid],
+            Payment::OutOfOrder => vec![paid, self.state("--status suspended", today, 13)],
+            _ => vec![paid],
         }
     }
 }

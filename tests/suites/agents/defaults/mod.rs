@@ -64,7 +64,7 @@ fn live(random: &mut StdRng) {
     let products = CATALOG.map(|(tag, policy)| {
         let subscription = Subscription::new(tag, FIRST_DAY, random);
         site.run(&format!("central catalog set {tag} --name {tag} {policy}"));
-        site.run(&subscription.order());
+        site.run(&subscription.trial(FIRST_DAY));
         Product { subscription, is_stopped: false, denials: 0 }
     });
     site.connect();
@@ -84,6 +84,10 @@ fn live(random: &mut StdRng) {
         }
         for command in commands {
             year.site.run(&command);
+            // A refund counts from when it has reached the server.
+            if command.contains("--status cancelled") {
+                year.site.run("sync now");
+            }
         }
     }
     assert!(year.credentials.is_empty() && year.site.admits_a_newcomer());
@@ -137,10 +141,13 @@ impl Year {
             assert!(said.contains(&last_day.to_string()), "the user is told the date: {context}");
         }
         if !has_worked {
+            // The warning of a final end comes a week before, but nobody reads it on a weekend.
+            let lead = if subscription.is_final { 5 } else { 7 };
             let is_warning = |(message, day): (&String, &Date)| {
-                message.contains(tag) && message.contains(&last_day.to_string()) && *day + 7.days() <= last_day
+                message.contains(tag) && message.contains(&last_day.to_string()) && *day + lead.days() <= last_day
             };
-            assert!(self.announced.iter().any(is_warning), "an alert has named the date in time: {context}");
+            let is_announced = subscription.is_refunded || self.announced.iter().any(is_warning);
+            assert!(is_announced, "an alert has named the date in time: {context}");
             assert!(said.contains("ask the vendor"), "the denial says what to do: {context}");
             assert_ne!(self.site.status(tag), "in-compliance", "{context}");
             *denials += 1;
@@ -149,10 +156,10 @@ impl Year {
     }
 
     fn read_alerts(&mut self, today: Date) {
-        // The server cannot know that a first term will be renewed.
+        // The server cannot know that a trial will be paid for.
         let is_excused = |message: &str| {
             self.products.iter().any(|Product { subscription, .. }| {
-                let lead = if subscription.is_renewed { 0 } else { 8 };
+                let lead = if subscription.is_final { 8 } else { 0 };
                 message.contains(subscription.tag) && today + lead.days() >= subscription.unpaid_from
             })
         };

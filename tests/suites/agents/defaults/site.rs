@@ -34,7 +34,7 @@ pub struct Site {
 }
 
 impl Site {
-    /// A running central with a customer, and a server that does not know it yet.
+    /// A running central, and a server that does not know it yet.
     pub fn new(time: i64) -> Self {
         super::super::need_sdks();
         let dir = tempfile::tempdir().unwrap();
@@ -46,7 +46,6 @@ impl Site {
         site.serve("node", &format!("node --config {}", site.path("node.toml").display()));
         until("central", || std::net::TcpStream::connect(site.address(0)).is_ok());
         until("the server", || site.try_run("account list").status.success());
-        site.run("central account create Example --virtual-account Default");
         site
     }
 

@@ -1,0 +1,252 @@
+//! Customers of a billing system that sends whole states, from central to the product. No grace period is set.
+
+use super::rig::{Product, Rig, counts, time};
+use super::{DAY, HOUR, START};
+use agent::{Call, DenialCause};
+use central::admin::{Booking, Day, OrderAction};
+use license::{AlertKind, Command, Millis, Severity};
+use serde_json::{Value, json};
+
+/// The policies of the manual: none, and that of the SDK guide.
+const TAGS: [&str; 2] = ["OPEN", "SEAT"];
+
+fn site() -> Rig {
+    let rig = Rig::new();
+    let seat = json!({"over_use": "refuse", "lease_seconds": 3600, "borrow_days": 30});
+    for (tag, policy) in TAGS.into_iter().zip([json!({}), seat]) {
+        rig.list(json!({"tag": tag, "name": tag, "policy": policy}));
+    }
+    rig
+}
+
+/// `quantity` of each license, paid until the day before `end`.
+fn state(status: &str, quantity: u64, end: u64) -> Value {
+    let items = TAGS.map(|tag| json!({"tag": tag, "quantity": quantity}));
+    json!({"customer_name": "Example", "status": status, "items": items, "paid_until": Day::before(Millis(START + end * DAY))})
+}
+
+fn ending(mut state: Value) -> Value {
+    state["ends"] = true.into();
+    state
+}
+
+impl Rig {
+    fn list(&self, license: Value) {
+        self.ask(serde_json::from_value(json!({"sales": {"set-catalog": license}})).unwrap());
+    }
+
+    fn on_day(&self, day: u64) {
+        let noon = START + day * DAY + 12 * HOUR;
+        // Proofs and certificates would expire without any synchronization.
+        while self.now() + 80 * DAY < noon {
+            self.go_to(self.now() + 80 * DAY);
+            self.synchronize();
+        }
+        self.go_to(self.now().max(noon));
+    }
+
+    fn tell(&self, day: u64, state: Value) {
+        self.on_day(day);
+        self.tick();
+        self.order(OrderAction::Set("SUB".into(), serde_json::from_value(state).unwrap()));
+        self.synchronize();
+    }
+
+    fn checkout(&mut self) -> Product {
+        self.install(0, &["enforce=true"])
+    }
+
+    /// Starts a checkout and closes it again. Returns why it was denied.
+    fn start(&mut self, product: &mut Product, tag: &str, count: u64) -> Result<(), Option<DenialCause>> {
+        self.tick();
+        self.call(product, Call::Request(counts(tag, count))).unwrap();
+        let status = self.status(product);
+        self.call(product, Call::Request(Vec::new())).unwrap();
+        if status.count(tag) == count { Ok(()) } else { Err(status.denial_cause(tag)) }
+    }
+
+    /// For each license: the first day from `from` on when a checkout of `count` does not start.
+    fn first_denial(&mut self, from: u64, count: u64) -> [u64; 2] {
+        self.on_day(from);
+        let (mut product, mut denied) = (self.checkout(), [None; 2]);
+        for day in from..from + 200 {
+            self.on_day(day);
+            for (tag, denied) in TAGS.into_iter().zip(&mut denied).filter(|(_, denied)| denied.is_none()) {
+                *denied = self.start(&mut product, tag, count).is_err().then_some(day);
+            }
+            if let [Some(open), Some(seat)] = denied {
+                return [open, seat];
+            }
+        }
+        denied.map(|day| day.unwrap_or(u64::MAX))
+    }
+
+    fn alerts(&self, kind: AlertKind) -> Vec<Severity> {
+        self.state().alerts().filter(|alert| alert.key.kind == kind).map(|alert| alert.severity).collect()
+    }
+}
+
+#[test]
+fn products_stop_on_the_day_that_the_manual_names() {
+    let (trial, active) = (|end| state("trial", 5, end), |end| state("active", 5, end));
+    let stories = [
+        ("a late month has 30 days", vec![(0, active(30)), (29, active(60))], 90),
+        ("a late year has 90", vec![(0, active(365))], 455),
+        ("a trial ends on its day", vec![(0, trial(14))], 14),
+        (
+            "also after an extension and an upgrade",
+            vec![(0, trial(14)), (5, trial(21)), (9, state("trial", 9, 21))],
+            21,
+        ),
+        ("a payer after a long trial has grace", vec![(0, trial(30)), (29, active(60))], 90),
+        ("a failed first charge is no payment", vec![(0, trial(14)), (13, active(44)), (13, active(14))], 14),
+        ("a failed renewal is a late payment", vec![(0, active(30)), (29, active(60)), (31, active(30))], 60),
+        ("a cancellation is final", vec![(0, active(30)), (29, active(60)), (40, ending(active(60)))], 60),
+        ("unless it is withdrawn", vec![(0, ending(active(30))), (20, active(30))], 60),
+        (
+            "a refund ends the grace of the month before",
+            vec![(0, active(30)), (29, active(60)), (35, state("cancelled", 5, 60))],
+            35,
+        ),
+        ("a cancellation ends a running grace period", vec![(0, active(30)), (40, state("cancelled", 5, 30))], 40),
+        ("a suspension has no grace", vec![(0, active(30)), (10, state("suspended", 5, 30))], 10),
+        ("a month after a year has 30 days", vec![(0, active(365)), (364, active(395))], 425),
+    ];
+    for (story, states, stop) in stories {
+        let mut rig = site();
+        let last = states.last().unwrap().0;
+        states.into_iter().for_each(|(day, state)| rig.tell(day, state));
+        assert_eq!(rig.first_denial(last.max(stop - 3), 5), [stop; 2], "{story}");
+    }
+}
+
+#[test]
+fn a_downgrade_is_final_while_the_rest_keeps_its_grace_period() {
+    for day in [20, 35] {
+        let mut rig = site();
+        rig.tell(0, state("active", 10, 30));
+        let mut holders = [4, 6].map(|count| {
+            let mut holder = rig.checkout();
+            rig.call(&mut holder, Call::Request(counts("SEAT", count))).unwrap();
+            holder
+        });
+        rig.on_day(day);
+        for (holder, count) in holders.iter_mut().zip([4, 6]) {
+            rig.tick();
+            rig.call(holder, Call::Request(counts("SEAT", count))).unwrap();
+        }
+        rig.tell(day, state("active", 4, 30));
+        holders.iter_mut().for_each(|holder| rig.call(holder, Call::Renew).unwrap());
+        assert_eq!(holders.each_ref().map(|holder| rig.status(holder).count("SEAT")), [4, 0], "day {day}");
+        assert_eq!(rig.first_denial(day + 1, 5)[1], day + 1);
+        let mut rig = site();
+        rig.tell(0, state("active", 10, 30));
+        rig.tell(day, state("active", 4, 30));
+        assert_eq!(rig.first_denial(57, 4), [60; 2], "day {day}");
+    }
+}
+
+#[test]
+fn the_released_calls_end_with_grace_unless_they_are_final() {
+    for (is_final, stop) in [(false, 40), (true, 10)] {
+        let mut rig = site();
+        rig.tell(0, state("active", 5, 30));
+        rig.on_day(10);
+        let action: OrderAction = serde_json::from_value(json!({"subscription": ["SUB", {"cancel": {}}]})).unwrap();
+        let mut booking = Booking::from(action);
+        booking.options.is_final = is_final;
+        rig.order(booking);
+        rig.synchronize();
+        assert_eq!(rig.first_denial(10, 5), [stop; 2]);
+    }
+}
+
+#[test]
+fn the_grace_period_of_a_transfer_does_not_outlast_a_final_end() {
+    let mut rig = site();
+    rig.tell(0, state("active", 5, 365));
+    let mut holder = rig.checkout();
+    rig.call(&mut holder, Call::Request(counts("SEAT", 5))).unwrap();
+    rig.ledger.must(Command::transfer(rig.license("SEAT"), [rig.places[0], rig.places[1]], 5, None));
+    rig.call(&mut holder, Call::Renew).unwrap();
+    assert_eq!(rig.status(&holder).count("SEAT"), 5);
+    rig.tell(0, state("cancelled", 5, 365));
+    rig.call(&mut holder, Call::Renew).unwrap();
+    assert_eq!(rig.in_use(0, "SEAT"), 0);
+}
+
+#[test]
+fn borrowing_reaches_into_the_grace_period_but_not_beyond_a_final_end() {
+    for (state, last) in [(state("active", 5, 30), 41), (ending(state("active", 5, 30)), 30)] {
+        let mut rig = site();
+        rig.tell(0, state);
+        rig.on_day(27);
+        let mut laptop = rig.checkout();
+        rig.call(&mut laptop, Call::Borrow { licenses: counts("SEAT", 1), days: 14 }).unwrap();
+        let until = time(rig.status(&laptop).licenses[0].borrowed_until.as_deref().unwrap());
+        assert_eq!((until - START) / DAY, last);
+        rig.go_to(until - HOUR);
+        assert_eq!(rig.status(&laptop).count("SEAT"), 1);
+    }
+}
+
+#[test]
+fn a_product_is_told_why_it_is_denied() {
+    let mut rig = site();
+    rig.tell(0, state("active", 1, 30));
+    let [mut first, mut second] = [(); 2].map(|()| rig.checkout());
+    rig.call(&mut first, Call::Request(counts("SEAT", 1))).unwrap();
+    assert_eq!(rig.start(&mut second, "SEAT", 1), Err(Some(DenialCause::Busy)));
+    assert_eq!(rig.start(&mut second, "OTHER", 1), Err(Some(DenialCause::NotPurchased)));
+    for (day, status, cause) in [(5, "suspended", DenialCause::Suspended), (6, "cancelled", DenialCause::Expired)] {
+        rig.tell(day, state(status, 1, 30));
+        assert_eq!(TAGS.map(|tag| rig.start(&mut second, tag, 1)), [Err(Some(cause)); 2]);
+        let alerts = [AlertKind::LicensesSuspended, AlertKind::LicensesExpired].map(|kind| rig.alerts(kind).len());
+        assert_eq!(alerts, if status == "suspended" { [2, 0] } else { [0, 2] });
+    }
+    rig.tell(7, state("active", 1, 30));
+    assert_eq!(TAGS.map(|tag| rig.start(&mut second, tag, 1)), [Ok(()); 2]);
+    assert_eq!(rig.state().check(), [""; 0]);
+}
+
+#[test]
+fn a_known_final_end_is_announced_a_week_before() {
+    let rig = site();
+    rig.tell(0, state("active", 5, 30));
+    rig.tell(29, state("active", 5, 60));
+    rig.tell(40, ending(state("active", 5, 60)));
+    rig.on_day(51);
+    assert_eq!(rig.alerts(AlertKind::LicensesExpiring), []);
+    rig.on_day(52);
+    assert_eq!(rig.alerts(AlertKind::LicensesExpiring), [Severity::Major; 2]);
+}
+
+#[test]
+fn the_proof_has_the_final_end_also_for_older_products() {
+    let rig = site();
+    rig.tell(0, ending(state("active", 5, 30)));
+    let [open, seat] = TAGS.map(|tag| {
+        let proof = pki::jws::Jws::from_compact(&rig.state().license(rig.license(tag)).unwrap().proof).unwrap();
+        serde_json::from_slice::<Value>(&proof.payload_unverified().unwrap()).unwrap()
+    });
+    for proof in [&open, &seat] {
+        assert_eq!(proof["terms"][0]["grace_until"], START + 30 * DAY);
+    }
+    assert_eq!([&open["policy"]["grace_days"], &seat["policy"]["grace_days"]], [&Value::Null, &json!(0)]);
+}
+
+#[test]
+fn a_vendor_can_require_a_release_date() {
+    let mut rig = site();
+    let mut starts = |attributes: Value, settings: &[&str]| {
+        rig.list(json!({"tag": "OPEN", "policy": {"maintenance_until": "2031-01-01", "attributes": attributes}}));
+        rig.tell(0, state("active", 5, 365));
+        let mut product = rig.install(0, settings);
+        rig.call(&mut product, Call::Request(counts("OPEN", 1))).unwrap();
+        rig.status(&product).refused.first().map(|denial| denial.code.clone())
+    };
+    let required = json!({"licraft.release-date": "required"});
+    assert_eq!(starts(json!({}), &[]), None);
+    assert_eq!(starts(required.clone(), &[]).as_deref(), Some("version-not-allowed"));
+    assert_eq!(starts(required, &["release_date=2030-06-01"]), None);
+}
