@@ -14,7 +14,12 @@ pub const PATH: &str = "/subscriptions/set";
 /// The lines that the subscription has at its end.
 pub fn last_lines(of: &Subscription) -> Vec<&LineRow> {
     let lines = of.orders.iter().flat_map(|order| &order.lines);
-    lines.filter(|line| line.last_day == of.last_day && !line.is_void()).collect()
+    let last = lines.filter(|line| line.last_day == of.last_day && !line.is_void());
+    last.filter(|line| of.cancelled || line.cancelled_from.is_none()).collect()
+}
+
+fn last_quantity(line: &LineRow) -> u64 {
+    line.planned.last().map_or(line.quantity, |step| step.quantity)
 }
 
 /// Who buys: only a new subscription asks for that.
@@ -52,8 +57,9 @@ pub fn fields(existing: Option<&Subscription>, catalog: &Catalog, uri: &Uri, lin
         ("cancelled", "Cancelled or refunded: ends now"),
     ];
     let mut fields = buyer_fields(existing, uri);
-    let item =
-        |line: usize| last.get(line - 1).map(|line| (line.tag.clone(), line.quantity.to_string())).unwrap_or_default();
+    let item = |line: usize| {
+        last.get(line - 1).map(|line| (line.tag.clone(), last_quantity(line).to_string())).unwrap_or_default()
+    };
     fields.extend((1..=lines).flat_map(|line| item_fields(line, catalog, item(line))));
     fields.extend([
         field("status", "Status").select(statuses).value(status),

@@ -116,6 +116,16 @@ fn the_six_verbs_work_on_a_subscription_that_was_set() {
 }
 
 #[test]
+fn a_change_needs_no_line_after_a_change_of_plan() {
+    let shop = shop();
+    for tag in ["X", "Y"] {
+        shop.set("SUB", &state("active", &[(tag, 10)], "2030-02-09")).unwrap();
+    }
+    let changed = shop.verb("change", json!({"quantity": 12}), json!({}));
+    assert_eq!(["X", "Y"].map(|tag| holding(&changed, tag).0), [0, 12]);
+}
+
+#[test]
 fn a_state_takes_over_a_subscription_that_was_ordered() {
     let shop = shop();
     shop.add("SUB", json!([{"tag": "X", "quantity": 5, "days": 30, "policy": {"grace_days": 0}}])).unwrap();

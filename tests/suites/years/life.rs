@@ -393,10 +393,14 @@ impl Life {
 
     fn compare(&mut self) {
         let now = self.model.now;
-        let (central, position) = (self.rig.at_central(), self.rig.position(now));
+        let position = self.rig.position(now);
+        // Reading all orders is slow, and each synchronization compares every day of them anyway.
+        let central = self.positions.len().is_multiple_of(7).then(|| self.rig.at_central());
         for tag in TAGS {
-            let purchased = *central.purchased.get(tag).unwrap_or(&0);
-            self.model.require(purchased == self.model.sold(tag, now), "central counts the orders in force", tag);
+            if let Some(central) = &central {
+                let purchased = *central.purchased.get(tag).unwrap_or(&0);
+                self.model.require(purchased == self.model.sold(tag, now), "central counts the orders in force", tag);
+            }
             for (place, name) in PLACES.into_iter().enumerate() {
                 let in_use = self.rig.in_use(place, tag);
                 self.model.judge_pool(place, tag, in_use);

@@ -22,7 +22,12 @@ pub fn subscriber(
         let customer = match &state.customer {
             Some(external_id) => customer(snapshot, external_id, state, change, warnings)?,
             None => {
-                let nameless = || invalid("customer", "a new subscription needs its customer's external ID");
+                let nameless = || {
+                    invalid(
+                        "customer",
+                        "a new subscription needs a customer: give its external ID, or an existing customer's name",
+                    )
+                };
                 snapshot.smart_account(state.customer_name.as_ref().ok_or_else(nameless)?)?
             }
         };

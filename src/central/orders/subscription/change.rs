@@ -13,7 +13,9 @@ impl Update<'_> {
         request: &ChangeSubscription,
         catalog: &mut Catalog,
     ) -> Result<()> {
-        let &[item] = items else { return Err(self.book.which_line(items[0].0)) };
+        let mut remaining = items.to_vec();
+        remaining.retain(|item| items.len() == 1 || !self.state(*item).is_dropped);
+        let [item] = remaining[..] else { return Err(self.book.which_line(items[0].0)) };
         if request.quantity.is_none() && request.tag.is_none() {
             return Err(invalid("quantity", "give a new quantity, another license, or both"));
         }

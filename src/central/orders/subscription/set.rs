@@ -133,7 +133,7 @@ impl Update<'_> {
                 self.end_now(item);
                 continue;
             };
-            self.reopen(item);
+            self.reopen(item, state.end().unwrap_or(NEVER));
             self.cut_to(item, state);
             let renewal = self.next_line(item, state, quantity);
             self.set_quantity(item, quantity, renewal.is_none());
@@ -161,13 +161,14 @@ impl Update<'_> {
         }
     }
 
-    /// Ends a suspension, and withdraws a cancellation that has not cut a term short yet.
-    fn reopen(&mut self, item: Place) {
+    /// Ends a suspension, and withdraws a cancellation. One that has taken effect stays if a payment until `end` starts
+    /// the subscription anew, or if it has cut a term short.
+    fn reopen(&mut self, item: Place, end: Millis) {
         let now = self.change.now;
         self.unpause(item);
         for place in self.terms(item, |place| !self.book.line(place).is_void()) {
             self.book.edit(place, self.change, |line| {
-                if let Some(at) = line.cancelled.take_if(|at| *at > now || line.end == Some(*at)) {
+                if let Some(at) = line.cancelled.take_if(|at| *at > now || line.end == Some(*at) && end <= *at) {
                     line.final_ends.remove(&at);
                 }
                 "the cancellation is withdrawn".into()
