@@ -322,3 +322,16 @@ fn only_the_versions_that_were_sold_run() {
         assert_eq!(&*server.state.instance(server.products[0]).unwrap().software_version, version);
     }
 }
+
+#[test]
+fn a_second_end_does_not_turn_an_older_shortage_into_an_excess() {
+    let policy = Policy { grace_days: Some(0), ..Policy::default() };
+    let mut server = Server::selling(policy, &[perpetual(1), term(1, 0, 9, 1), term(2, 0, 50, 2)]);
+    server.ask(0, 4);
+    for (today, end) in [(10, 50), (12, 11)] {
+        server.now = day(today).0;
+        server.terms(&[perpetual(1), term(1, 0, 9, 1), term(2, 0, end, 2)]);
+    }
+    let pool = server.state.pool(server.vas[0], server.base()).unwrap();
+    assert_eq!((pool.shortage(), pool.excess, pool.out_of_compliance_since), (3, None, Some(day(9))));
+}

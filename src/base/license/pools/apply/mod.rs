@@ -147,8 +147,10 @@ impl Apply<'_> {
         if self.is_transfer {
             quantity = shortage.min(quantity + shortage.saturating_sub(before));
         } else if shortage > before {
-            // An end explains the growth even if its grace period is over by the time the pool learns of it.
-            let just_before = self.learned_ends(va, license).map(|end| Millis(end.0.saturating_sub(1)));
+            // The ends that have caused this shortage explain it even if their grace period is over by now.
+            let earlier = pool.out_of_compliance_since.filter(|_| before > quantity);
+            let ends = self.learned_ends(va, license).chain(earlier);
+            let just_before = ends.map(|end| Millis(end.0.saturating_sub(1)));
             let unexplained = self.state.unexplained(pool, just_before.fold(self.state.meta.expiry, Millis::min));
             quantity = unexplained.min(quantity + shortage - before).max(quantity);
         }
