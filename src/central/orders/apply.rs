@@ -66,7 +66,9 @@ pub fn apply_order(snapshot: &Snapshot, mut booking: Booking, change: &mut Chang
             .filter(|holding| holding.today > 0)
             .for_each(|holding| book.spell_out_overage(holding, now));
         reply.done = book.confirmation(&done, &holdings);
-        reply.add_stops(now);
+        for stop in holdings.iter().filter_map(|holding| holding.stop_in_words(now)) {
+            reply.done.extend(["\n", &stop]);
+        }
     }
     reply.done.extend(about_grace.map(|text| format!("\n{text}")));
     reply.quote = Some(quote);

@@ -157,15 +157,6 @@ pub struct OrderReply {
     pub quote: Option<Quote>,
 }
 
-impl OrderReply {
-    /// Adds the day on which products stop to the lines for people.
-    pub(super) fn add_stops(&mut self, now: Millis) {
-        for stop in self.holdings.iter().filter_map(|holding| holding.stop_in_words(now)) {
-            self.done.extend(["\n", &stop]);
-        }
-    }
-}
-
 impl OrderRecord {
     pub fn row(&self, now: Millis) -> OrderRow {
         let row = |(number, line): (u64, &OrderLine)| LineRow {
@@ -314,9 +305,7 @@ pub fn show_order(snapshot: &Snapshot, caller: &Caller, name: &str, now: Millis)
 }
 
 pub fn show_subscription(snapshot: &Snapshot, caller: &Caller, name: &str) -> Result<Box<OrderReply>> {
-    let mut reply = show(snapshot, caller, name, find_subscription(snapshot, name)?, snapshot.now)?;
-    reply.add_stops(snapshot.now);
-    Ok(reply)
+    show(snapshot, caller, name, find_subscription(snapshot, name)?, snapshot.now)
 }
 
 fn show(snapshot: &Snapshot, caller: &Caller, name: &str, order: OrderRecord, now: Millis) -> Result<Box<OrderReply>> {

@@ -41,7 +41,7 @@ pub fn fields(license: &LicenseTerms) -> Vec<Field> {
             .required()
             .hint("Enter allow, refuse, or a percentage to tolerate, such as 10%."),
         field("grace", "Grace period").number(0, MAX_GRACE_DAYS, "days").value(shown(policy.grace_days)).hint(
-            "How long products can keep running after a term expires or an order is cancelled. The default is 90.",
+            "How long products keep running if a payment is late. The default is 90, or 30 for a monthly subscription.",
         ),
         field("lease", "Lease")
             .number(0, *license::LEASE_SECONDS.end(), "seconds")

@@ -356,6 +356,8 @@ impl Life {
         }
         let borrows = if self.model.lacks(self.model.holders[&id].place, tag) > 0 { 1..30 } else { 1..4 };
         let holder = self.model.holders.get_mut(&id).unwrap();
+        // "It loses its licenses after 90 days, and its registration after 180."
+        let has_lapsed = now >= product.heard + 180 * DAY;
         let borrow = (borrows.contains(&step) && holder.wants > 0).then_some(now + days * DAY);
         let result = if borrow.is_some() {
             self.rig.call(product, Call::Borrow { licenses: counts(tag, holder.wants), days })
@@ -368,7 +370,7 @@ impl Life {
             Ok(())
         };
         if let Err(error) = result.and_then(|()| self.rig.maintain(product)) {
-            assert!(holder.removed && error.code() == "instance-unknown", "{error}");
+            assert!((holder.removed || has_lapsed) && error.code() == "instance-unknown", "{error}");
             // Only the product itself gives back what it has borrowed.
             let keeps = holder.told.borrowed_until.is_some() && holder.wants > 0;
             (holder.uses, holder.free_by) = (0, if keeps { holder.free_by } else { 0 });

@@ -93,7 +93,7 @@ pub(super) struct PolicyArgs {
     /// tolerate, such as 10%.
     #[arg(long, visible_alias = "overage", value_name = "RULE", help_heading = "Policy")]
     over_use: Option<OverUse>,
-    /// Grace period after a term expires or an order is cancelled: 0 to 365, or default (90).
+    /// Grace period for a late payment: 0 to 365, or default (90, or 30 for a monthly subscription).
     #[arg(long, value_name = "DAYS", help_heading = "Policy")]
     grace: Option<Grace>,
     /// The versions that may run, such as 4.x, 2..4 or ">=2.1, <5"; or any (initial value).

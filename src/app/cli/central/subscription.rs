@@ -269,7 +269,13 @@ fn show(format: Format, first: OrderReply) {
         return print_json(&row);
     }
     if format == Format::Table {
-        put(&format!("{shown}\n{}\n\n", shown.done));
+        put(&format!("{shown}\n{}\n", shown.done));
+        for holding in &shown.holdings {
+            if let Some(day) = holding.products_stop {
+                put(&format!("Products stop using {}: {day} (UTC).\n", holding.tag));
+            }
+        }
+        put("\n");
     }
     print_list(format, "terms", &shown.orders.iter().flat_map(line_rows).collect::<Vec<_>>());
 }
