@@ -204,7 +204,12 @@ impl Model {
             let Some(before) = self.homes.insert(line.series, after).filter(|_| directed == 0) else { continue };
             let dates = self.known.iter().filter(|other| other.series == line.series).flat_map(Line::dates);
             let times = dates.filter(|at| (since..now).contains(at)).chain([now - DAY, now]);
-            let lasting = times.map(|at| self.of_series(line.series, at)).fold(before.iter().sum(), u64::min);
+            let totals: Vec<_> = times.map(|at| self.of_series(line.series, at)).collect();
+            let lasting = totals.iter().copied().fold(before.iter().sum(), u64::min);
+            // "A reduction is taken from the default virtual account first", even if it only undoes a short raise.
+            let peak = totals.iter().copied().max().unwrap();
+            let undone = peak - after.iter().sum::<u64>().max(before.iter().sum()).min(peak);
+            let lasting = lasting.saturating_sub(undone);
             let stayed: u64 = before.iter().zip(after).map(|(before, after)| after.min(*before)).sum();
             if stayed < lasting {
                 self.tell(format!("{} #{} was {before:?}, and is {after:?}", line.tag, line.series));
