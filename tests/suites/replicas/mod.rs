@@ -309,7 +309,8 @@ async fn a_planned_hand_over_loses_nothing() {
     sim.end().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+/// With one thread, the command cannot be committed during its first poll.
+#[tokio::test]
 async fn a_caller_that_goes_away_delays_no_other() {
     let sim = Sim::form(1, 1, &[]).await;
     let ledger = sim.nodes[&1].replica.ledger();
@@ -336,7 +337,8 @@ async fn a_command_after_a_burst_does_not_wait_for_callers_that_do_not_return() 
     sim.end().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+/// With one thread, the command cannot be committed during its first poll.
+#[tokio::test]
 async fn a_hand_over_completes_the_commands_that_wait_for_others() {
     let sim = Sim::form(1, 3, &[3]).await;
     sim.converge().await;
