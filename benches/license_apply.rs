@@ -178,7 +178,8 @@ fn compare_denials() {
         jobs("denied job", &mut flooded, 2);
         jobs("granted job, after the denials", &mut flooded, 1);
         let began = Instant::now();
-        println!("replay of {} requests: {:?}", flooded.requirement().requests, began.elapsed());
+        flooded.summarize();
+        println!("daily need of the flooded pool: {:?}", began.elapsed());
     }
 }
 

@@ -3,9 +3,12 @@
 //! Chromium opens every page of a demo over loopback with an empty cache. Measured is the time from the start of the
 //! navigation to the first content and to the end of loading. `--quick` opens each page once. With `--profile dev`
 //! before the `--`, this uses a debug build, to check that everything works.
+//!
+//! `-- overview` measures the server instead, and needs no browser: see `overview.rs`.
 
 #![allow(clippy::unwrap_used)] // The lab of the tests; a failed page ends the measurement.
 
+mod overview;
 #[allow(dead_code, reason = "`cluster` uses more of it")]
 #[path = "../cluster/report.rs"]
 mod report;
@@ -51,9 +54,12 @@ impl Times {
 fn main() {
     let args: Vec<String> = std::env::args().skip(1).filter(|arg| arg != "--bench").collect();
     let quick = args.iter().any(|arg| arg == "--quick");
-    if let Some(unknown) = args.iter().find(|arg| *arg != "--quick") {
-        eprintln!("unknown option {unknown}; the only option is --quick");
+    if let Some(unknown) = args.iter().find(|arg| !matches!(arg.as_str(), "--quick" | "overview")) {
+        eprintln!("unknown argument {unknown}; use --quick or overview");
         std::process::exit(2);
+    }
+    if args.iter().any(|arg| arg == "overview") {
+        return overview::measure(quick);
     }
     let lab = Lab::start();
     lab.user("ann", &["--role", "system-administrator"]);

@@ -2,7 +2,7 @@
 
 use super::forecast::HORIZON;
 use super::history::Held;
-use super::licenses::{day, first_day, forecasts};
+use super::licenses::{day, first_day, forecasts, has_run_out};
 use super::{Forecast, Scope, Trend, links};
 use license::{Millis, UsageTotal};
 use std::cmp::Reverse;
@@ -81,7 +81,7 @@ pub(crate) fn forecast(scope: &Scope<'_>, asked: &Asked) -> Charts {
     });
     Charts::of(found.map(|one| (one.trend.use_in(0), one)).collect(), |Forecast { advice, trend, runs_out, .. }| {
         let out = match runs_out {
-            _ if advice.to_buy > 0 => "Shortage now".to_owned(),
+            _ if has_run_out(&advice) => "Shortage now".to_owned(),
             Some(at) => format!("Runs out on {}", at.day()),
             None if trend.reach() < HORIZON => "Enough for current usage".to_owned(),
             None => "Enough for a year".to_owned(),

@@ -1,5 +1,6 @@
 //! Reports about licenses.
 
+use super::demand::Denied;
 use super::forecast::HORIZON;
 use super::{Advice, Ending, Forecast, Holding, Scope, Trend, links};
 use license::Millis;
@@ -48,11 +49,27 @@ pub(crate) fn order_list(scope: &Scope<'_>, asked: &Asked) -> Table {
             advice.sentence()
         ]
     });
-    let empty = match super::demand::denied(scope) {
-        0 => "Nothing to buy. Every license in use is covered.",
-        _ => "Enough licenses are purchased, but products were denied some. The Denials report says why.",
-    };
-    Table::of(asked, &columns, rows).search(SEARCH).empty(empty)
+    Table::of(asked, &columns, rows).search(SEARCH).empty(without_advice(scope))
+}
+
+/// What an empty order list means.
+fn without_advice(scope: &Scope<'_>) -> &'static str {
+    let denied = Denied::of(scope);
+    if denied.has_unknown_tags() {
+        "Products were denied a license that is not purchased, or whose tag is mistyped. The Denials report names it."
+    } else if denied.count > 0 {
+        "No purchase is advised, but products were denied licenses. The Denials report says why."
+    } else {
+        "Every license in use is covered."
+    }
+}
+
+/// Whether licenses are missing today that no transfer can cover. Floating seats can be out of compliance long before a
+/// purchase is advised.
+pub(crate) fn has_run_out(advice: &Advice<'_>) -> bool {
+    let balance: i64 = advice.here.iter().map(|one| one.holding.pool.balance()).sum();
+    let has_seat_overage = advice.license.policy.lease_seconds > 0 && balance < 0 && advice.movable() == 0;
+    advice.to_order_now() > 0 || has_seat_overage
 }
 
 /// A day in the URL, or today. There is nothing to report about later days.
@@ -151,9 +168,10 @@ pub(crate) fn forecast(scope: &Scope<'_>, asked: &Asked) -> Table {
         sentences("Reason"),
     ];
     let rows = forecasts(scope).into_iter().map(|Forecast { advice, trend, to_buy: [soon, later], runs_out }| {
-        let out = match advice.to_buy {
-            0 => runs_out.map(|at| date(at.0 / Millis::DAY)).into(),
-            _ => Cell::from("now").class("short"),
+        let out = if has_run_out(&advice) {
+            Cell::from("now").class("short")
+        } else {
+            runs_out.map(|at| date(at.0 / Millis::DAY)).into()
         };
         cells![
             links::license(advice.license).searched_by(&advice.license.tag),

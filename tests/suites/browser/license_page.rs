@@ -13,8 +13,8 @@ fn a_denial_a_reservation_and_the_order_take_at_most_three_clicks() {
     let json = |line: &str| lab.json(PRIMARY, &Vec::from_iter(line.split(' ')));
     until("the jobs", || json("license demand").as_array().unwrap().len() == 3);
     let to_buy = json("license show CALL_ANALYSIS")["advice"]["toBuy"].take();
-    // Five users share three seats.
-    assert_eq!(to_buy, 2);
+    // Five users share three seats, but only since today.
+    assert_eq!(to_buy, 0);
     assert_eq!(json("report show forecast --search CALL_ANALYSIS")[0]["buyFor90Days"], to_buy);
     json("sync now");
     let renewals: Value = serde_json::from_str(&lab.central(&["renewals", "-o", "json"])).unwrap();
@@ -36,7 +36,7 @@ fn a_denial_a_reservation_and_the_order_take_at_most_three_clicks() {
             browser.press("All denials and waits");
             browser.until_says("Who was denied a license or had to wait");
         });
-        task("order", "Buy 2: 5 seats would have served 99 %", &|| {
+        task("order", "Too early to tell", &|| {
             browser.press("Order list");
             browser.until_at("/reports/order-list");
         });

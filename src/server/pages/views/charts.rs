@@ -64,12 +64,12 @@ impl Plot {
     }
 }
 
-fn date(day: u64) -> String {
+pub fn date(day: u64) -> String {
     Millis(day * Millis::DAY).day()
 }
 
 /// A line with one height for each day from `start`. Only changes take room.
-fn steps(start: u64, heights: impl Iterator<Item = u64>) -> String {
+pub fn steps(start: u64, heights: impl Iterator<Item = u64>) -> String {
     let heights: Vec<_> = heights.collect();
     let runs = heights.chunk_by(|a, b| a == b).enumerate().map(|(n, run)| match n {
         0 => format!("M{start} {}h{}", run[0], run.len()),

@@ -2,29 +2,31 @@
 
 use super::license_detail::{Calculation, Rules};
 use super::licenses::{COLUMNS, HREF, labels, name, named, paid, row, seen, set_labels};
+use super::usage::need::NeedChart;
 use super::usage::{self, UsageChart};
 use super::{allocation, seats};
 use crate::App;
 use crate::act::{Answer, Confirm, Done, Entered, Posted};
-use crate::view::{Badge, Shell, Tone, Viewer, frame, server_failed, when};
+use crate::view::{Badge, Shell, Tone, Viewer, frame, server_failed};
 use askama::Template;
 use axum::extract::{Path, State as Of};
 use axum::{Extension, Router};
-use license::{Action, Copies, License, OverUse, Place, State, Subject};
+use license::{Action, Copies, DenialRecord, License, OverUse, Place, State, Subject};
 use net::AdminError;
 use proto::admin::{
-    LicenseDetail, LicenseRef, LicenseSummary, LicenseSummaryRequest, PurchaseAdvice, RecordedDenial, TermStatus,
-    UsageRequest,
+    LicenseDetail, LicenseRef, LicenseSummary, LicenseSummaryRequest, PurchaseAdvice, TermStatus, UsageRequest,
 };
 use proto::calls::{LicenseSummaries, Licenses};
-use reports::{activity, denials};
+use reports::{Scope, activity, denials};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use web::cell::{Cell, prose};
 use web::fields::{Fields, field};
+use web::list::href;
 use web::preferences::blocking;
 use web::routing::{get, post};
 use web::table::{Row, Table, Verb, column, numbers, sentences};
+use web::view::Time;
 use web::{cells, facts};
 
 pub fn routes() -> Router<Arc<App>> {
@@ -52,6 +54,8 @@ struct LicensePage {
     rule_form: Option<Fields>,
     several: bool,
     pools: Table,
+    /// For floating seats, it takes the place of `chart`.
+    need: Option<NeedChart>,
     chart: Option<UsageChart>,
     terms: Table,
     may_transfer: bool,
@@ -113,10 +117,14 @@ impl LicensePage {
             .and(license.export_controlled.then_some(Badge(Tone::Plain, "Export-controlled")));
         let sources: BTreeSet<_> =
             vas.iter().filter_map(|(_, va)| state.pool_alert_source(va.id, license.id)).collect();
+        let is_floating = license.policy.lease_seconds > 0;
+        let seat_history = href("/reports/seat-history", [("va", &*account.id.to_string()), ("license", &license.tag)]);
+        let records = denials::latest(vas.iter().flat_map(|(_, va)| state.pool_denials(va.id, license.id)));
         let mut shell = frame(state, viewer, HREF, &name(license))
             .lead(lead)
             .verbs(may_allocate.then(|| Verb::link("Add rule", format!("{HREF}/{id}#add-rule"))))
             .verbs([Verb::link("Explain a request", format!("{HREF}/{id}/explain"))])
+            .verbs(is_floating.then(|| Verb::link("Seat history", seat_history)))
             .verbs(may_transfer.then(|| Verb::link("Limit overage", format!("{HREF}/{id}/overage"))))
             .entered(entered)
             .form(may_transfer.then(|| Fields::new("", format!("{HREF}/{id}/labels"), "Add label", [label])));
@@ -133,13 +141,14 @@ impl LicensePage {
             advice,
             holders: Table::small(seats::HOLDERS, holders).empty("No product instances.").hiding(known_columns),
             queue: seats::queue(&all, &summary.queue, may_allocate).hiding(known_columns),
-            denials: recent_denials(&summary.denials),
+            denials: recent_denials(state, &records),
             allocation: shell.with_forms(allocation::rules(&all, &summary.rules, may_allocate.then_some(&rules_path))),
             rule_form: may_allocate.then(|| shell.filled(allocation::rule_form(state, viewer, license, &rules_path))),
             summary,
             several,
             pools: Table::small(&COLUMNS[2..], rows).empty("No licenses are purchased or in use."),
             terms: terms(&pools),
+            need: NeedChart::of(&Scope::new(state, viewer.user.rights(), Some(account.id.0)), license, &viewer.uri),
             chart,
             may_transfer,
             rules: Rules::of(state, viewer, license),
@@ -161,13 +170,15 @@ fn figures(pools: &[proto::admin::License], advice: &PurchaseAdvice) -> Vec<(&'s
         ("Waiting", sum(|one| one.waiting), ""),
         ("Missing", sum(|one| one.balance.min(0).unsigned_abs()), "short"),
         ("To Buy", advice.to_buy, "short"),
+        ("To Renew", advice.to_renew, ""),
     ];
     let present = occasional.into_iter().filter(|(_, count, _)| *count > 0);
     figures.extend(present.map(|(name, count, class)| (name, Cell::from(count).class(class))));
     figures
 }
 
-fn recent_denials(all: &[RecordedDenial]) -> Table {
+fn recent_denials(state: &State, all: &[&DenialRecord]) -> Table {
+    const SHOWN: usize = 10;
     let columns = [
         column("User"),
         column("Host"),
@@ -176,15 +187,16 @@ fn recent_denials(all: &[RecordedDenial]) -> Table {
         column("Outcome"),
         sentences("Reason"),
     ];
-    let rows = all.iter().map(|one| {
-        let host = if one.host.is_empty() { &one.instance } else { &one.host };
+    let rows = all.iter().take(SHOWN).map(|record| {
+        let requester = &record.requester;
+        let host = if requester.host.is_empty() { &requester.name } else { &requester.host };
         cells![
-            &one.user,
-            Cell::from(host).below(&one.address),
-            when(&one.last_attempt),
-            one.count,
-            denials::outcome(&one.outcome),
-            prose(&one.detail)
+            requester.user.as_str(),
+            Cell::from(host.as_str()).below(requester.address.as_str()),
+            Time(record.last_attempt),
+            record.count,
+            denials::outcome(record.outcome.as_str()),
+            prose(&denials::why(state, record)).below(denials::holders_link(state, record))
         ]
     });
     Table::small(&columns, rows).empty("No request was denied.")

@@ -1,5 +1,7 @@
 //! The first page. Its title is the answer: how many licenses are missing. Then what to buy or move, and what comes next.
 
+mod headline;
+
 use super::charts::Plot;
 use super::license_changes::POOL;
 use super::setup;
@@ -10,8 +12,10 @@ use askama::Template;
 use axum::Extension;
 use axum::extract::State as Of;
 use axum::response::Response;
-use license::{Action, AlertKind, DenialOutcome, LicenseId, Millis, Place, State};
-use reports::{Advice, Ending, Forecast, Holding, Scope, demand, denials, links};
+use headline::{Shortage, headline};
+use license::{Action, AlertKind, LicenseId, Millis, Place, State};
+use reports::demand::{self, Denied};
+use reports::{Advice, Ending, Forecast, Holding, Scope, denials, links};
 use std::cmp::Reverse;
 use std::sync::Arc;
 use web::cell::{Cell, coverage, link, linked, prose};
@@ -30,8 +34,9 @@ const AHEAD: u64 = 30;
 #[template(path = "overview.html")]
 struct OverviewPage {
     shell: Shell,
-    /// The number of licenses that need attention.
+    /// The number of licenses in the order list.
     kinds: usize,
+    table_title: &'static str,
     table: Table,
     denials: Option<Table>,
     dates: Vec<(String, Cell)>,
@@ -50,116 +55,76 @@ pub async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -
 }
 
 fn page(state: &State, viewer: &Viewer) -> Response {
-    let (scope, place) = (viewer.scope(state), href("", [("va", viewer.asked().filter("va"))]));
+    let scope = viewer.scope(state);
+    let place = href("", [("va", viewer.asked().filter("va"))]);
     let advice = Advice::all(&scope);
-    let needs = &advice[..advice.partition_point(|one| one.missing() > 0)];
+    let kinds = advice.len();
+    let shortage = Shortage::of(&scope, &advice);
+    let denied = Denied::of(&scope);
     let mut used: Vec<_> = scope.holdings().filter(|one| one.pool.in_use + one.pool.unmet > 0).collect();
     used.sort_by_key(|Holding { pool, .. }| {
         (Reverse(pool.needed()), pool.spare().saturating_mul(100) / pool.in_use.max(1))
     });
     used.truncate(SHOWN);
-    let short = || needs.iter().flat_map(|need| &need.here).map(|one| one.holding);
-    let since = short().filter_map(|one| one.pool.out_of_compliance_since).min();
-    let enforce = short().filter_map(|one| state.enforced_from(one.pool)).min();
-    let mut shell = answer(frame(state, viewer, "/", "Overview"), &scope, needs, since.zip(enforce));
-    shell.verbs.extend((!advice.is_empty()).then(|| Verb::link("Order list", format!("/reports/order-list{place}"))));
+    let mut shell = frame(state, viewer, "/", "Overview");
+    shell.crumb = crumb(&scope);
+    (shell.heading, shell.lead) = headline(&scope, &shortage, &denied, shell.now);
+    shell.verbs.extend((kinds > 0).then(|| Verb::link("Order list", format!("/reports/order-list{place}"))));
     shell.verbs.extend(
         viewer
             .may_somewhere(Action::ManageTokens)
             .then(|| Verb::link("Register a product", format!("/register{place}"))),
     );
-    let table = if advice.is_empty() {
-        fullest(&scope, &used)
+    let urgent = most_urgent(advice);
+    let (table_title, table) = if urgent.is_empty() {
+        ("Closest to their limit", fullest(&scope, &used))
     } else {
-        to_buy(&scope, viewer, &advice[..advice.len().min(SHOWN)])
+        ("What to buy", to_buy(&scope, viewer, &urgent))
     };
+    let charts: Vec<_> = used.iter().filter_map(|one| Chart::of(&scope, one)).collect();
+    let dates = dates(&scope, shortage.enforce, &charts);
+    // A product can lack a license for longer than the recent denials reach, or since before the first record.
+    let denials = recent_denials(&scope).or_else(|| denied.table(&scope, SHOWN));
+    let alerts = to_do(scope, viewer);
+    shell.around(|shell| OverviewPage { shell, kinds, table_title, table, denials, dates, charts, alerts, place })
+}
+
+/// The open alerts, each with its action.
+fn to_do(mut scope: Scope<'_>, viewer: &Viewer) -> Vec<Cell> {
+    let state = scope.state;
     let mut alerts: Vec<_> = state
         .alerts()
         .filter(|a| a.key.kind != AlertKind::InsufficientLicenses && a.acknowledged.is_none() && scope.has_alert(a))
         .collect();
     alerts.sort_by_key(|alert| Reverse(alert.severity));
-    let wider = (scope.place != Place::Server).then(|| viewer.everything(state));
+    // An action considers all that the user sees. A new scope would calculate each requirement again.
+    let everything = viewer.everything(state);
+    (scope.place, scope.vas) = (everything.place, everything.vas);
     let alerts = alerts.into_iter().take(SHOWN).map(|alert| {
         let title = Cell::from(severity(alert.severity)).and(Cell::from(alert.key.kind.title()).class("strong"));
         title
             .and(linked(&web::words::plain(&alert.message), &scope.source(&alert.key.source)))
-            .below(prose(&wider.as_ref().unwrap_or(&scope).alert_action(alert)))
+            .below(prose(&scope.alert_action(alert)))
     });
-    let charts: Vec<_> = used.iter().filter_map(|one| Chart::of(&scope, one)).collect();
-    let dates = dates(&scope, enforce, &charts);
-    shell.around(|shell| OverviewPage {
-        shell,
-        kinds: advice.len(),
-        table,
-        denials: recent_denials(&scope),
-        dates,
-        charts,
-        alerts: alerts.collect(),
-        place,
-    })
+    alerts.collect()
 }
 
-/// The title and the lines around it. `out`: since when licenses are missing, and from when products may enforce.
-fn answer(mut shell: Shell, scope: &Scope<'_>, needs: &[Advice<'_>], out: Option<(Millis, Millis)>) -> Shell {
-    shell.crumb = match scope.place {
+fn crumb(scope: &Scope<'_>) -> Cell {
+    match scope.place {
         Place::Server => "All accounts".into(),
         Place::Account(id) => link("All accounts", "/").and("/").and(scope.account_link(Some(id))),
         Place::VirtualAccount(_) => {
             link("All accounts", "/").and("/").and(scope.vas.first().map(|(_, va)| scope.va_link(va)))
         }
-    };
-    let instances: u64 = scope.vas.iter().map(|(_, va)| va.instances).sum();
-    let denied = demand::denied(scope);
-    let denials =
-        (denied > 0).then(|| Cell::from(format!("Products were denied {}.", counted(denied, "license", "licenses"))));
-    let missing = counted(needs.iter().map(Advice::missing).sum::<u64>(), "license", "licenses");
-    let missing = match needs.len() {
-        0 | 1 => format!("Shortage of {missing}"),
-        types => format!("Shortage of {missing} across {types} license types"),
-    };
-    let is_shown = |id| scope.vas.iter().any(|(_, va)| Some(va.account) == id);
-    let expired_proof = scope
-        .state
-        .alerts()
-        .find(|alert| alert.key.kind == license::AlertKind::ProofExpired && is_shown(alert.account));
-    if let Some(alert) = expired_proof.filter(|_| out.is_none() && needs.is_empty()) {
-        shell.heading = "Synchronize to keep your licenses".into();
-        shell.lead = Cell::from(&alert.message).class("dot bad").and(denials);
-        return shell;
     }
-    let blocked: Vec<_> = scope.vas.iter().flat_map(|(_, va)| scope.state.blocked_licenses(va.id)).collect();
-    (shell.heading, shell.lead) = match out {
-        None if !needs.is_empty() => (
-            missing,
-            denials.unwrap_or_else(|| "Recent demand has exceeded the purchased quantity.".into()).class("dot bad"),
-        ),
-        None if denied > 0 => (
-            format!("{} denied", counted(denied, "license was", "licenses were")),
-            Cell::from("Enough licenses are purchased. The reasons are below.").class("dot bad"),
-        ),
-        None if !blocked.is_empty() => {
-            let names = Cell::joined(blocked.iter().take(SHOWN).map(|license| links::license(license)), ", ");
-            let lead = Cell::from("No term or grace period is running for").class("dot bad").and(names);
-            (format!("{} cannot be used", counted(blocked.len(), "license", "licenses")), lead)
-        }
-        None if instances == 0 => ("No licenses are in use yet".into(), "No product instances are registered.".into()),
-        None => (
-            "Every license in use is covered".into(),
-            Cell::from(format!("In Compliance, with {}.", counted(instances, "product instance", "product instances")))
-                .class("dot good"),
-        ),
-        Some((since, enforce)) => {
-            let first = format!("Out of Compliance since {}. Products may enforce from", day(since));
-            let days = enforce.0.saturating_sub(shell.now.0).div_ceil(Millis::DAY);
-            let left = if days == 0 { ".".to_owned() } else { format!(", in {}.", counted(days, "day", "days")) };
-            let lead = Cell::joined(
-                [Cell::from(first).class("dot bad").and(Cell::from(day(enforce)).class("strong")), left.into()],
-                "",
-            );
-            (missing, lead.and(denials))
-        }
-    };
-    shell
+}
+
+/// The start of the order list, with the licenses that are short now before those that expire later.
+fn most_urgent(mut all: Vec<Advice<'_>>) -> Vec<Advice<'_>> {
+    let is_short = |advice: &Advice<'_>| advice.here.iter().any(|one| one.missing() + one.holding.pool.needed() > 0);
+    all.sort_by_key(|advice| !is_short(advice));
+    all.truncate(SHOWN);
+    all
 }
 
 /// The name of a license, with its places if the user sees several.
@@ -187,6 +152,7 @@ fn to_buy(scope: &Scope<'_>, viewer: &Viewer, all: &[Advice<'_>]) -> Table {
             advice.purchased(),
             advice.sum(|one| one.holding.pool.in_use),
             Cell::from(advice.to_buy).class(if advice.to_buy > 0 { "short" } else { "" }),
+            Cell::from(advice.to_renew).class(if advice.expired > 0 { "short" } else { "" }),
             advice.sentence()
         ];
         Row::new(
@@ -194,10 +160,16 @@ fn to_buy(scope: &Scope<'_>, viewer: &Viewer, all: &[Advice<'_>]) -> Table {
             may_transfer.then(|| Verb::link("Transfer", format!("/licenses/transfer?to={}{sources}", places[0].va.id))),
         )
     });
-    Table::small(
-        &[column("License"), numbers("Purchased"), numbers("In Use"), numbers("To Buy"), sentences("Advice")],
-        rows,
-    )
+    let columns = [
+        column("License"),
+        numbers("Purchased"),
+        numbers("In Use"),
+        numbers("To Buy"),
+        numbers("To Renew"),
+        sentences("Advice"),
+    ];
+    let hidden: &[&str] = if all.iter().any(|advice| advice.to_renew > 0) { &[] } else { &["To Renew"] };
+    Table::small(&columns, rows).hiding(hidden)
 }
 
 /// The requests of the last days that never got their licenses. `None` if there are none.
@@ -205,13 +177,9 @@ fn recent_denials(scope: &Scope<'_>) -> Option<Table> {
     /// They outlast a weekend.
     const DAYS: u64 = 3;
     let state = scope.state;
-    let recent = denials::all(scope).map(|(_, record)| record).filter(|record| {
-        record.outcome != DenialOutcome::Granted && state.now() < record.last_attempt.plus(DAYS * Millis::DAY)
-    });
-    let latest = denials::latest(recent);
+    let latest = demand::recently_unserved(scope, Millis(state.now().0.saturating_sub(DAYS * Millis::DAY)));
     if latest.is_empty() {
-        // A product can lack a license for longer, or since before the first record.
-        return demand::excerpt(scope, SHOWN, |one| one.denial.is_some());
+        return None;
     }
     let rows = latest.into_iter().take(SHOWN).map(|record| {
         cells![

@@ -1,6 +1,8 @@
 //! The usage history as a chart and a table: the highest use of each day, or of each week in a year,
 //! and the purchased quantity.
 
+pub mod need;
+
 use http::Uri;
 use license::Millis;
 use machine::date;
@@ -9,10 +11,10 @@ use std::fmt::Write;
 use web::form::query;
 
 /// The periods that can be shown, in days. The first one is the default.
-const SPANS: [u32; 3] = [30, 90, 365];
+pub const SPANS: [u32; 3] = [30, 90, 365];
 /// With more days than this, each bar is a week. So the bars are still some pixels wide on a phone,
 /// and the page stays small.
-const DAILY: u32 = 92;
+pub const DAILY: u32 = 92;
 /// The units of the drawing: the distance between bars, the width of a bar, and the height of the scale.
 const STEP: u64 = 10;
 const WIDTH: u64 = 8;

@@ -1,0 +1,117 @@
+//! The title of the Overview, and the sentences below it: what is missing, has expired or was denied.
+
+use super::SHOWN;
+use crate::view::counted;
+use license::{AlertKind, Millis};
+use reports::demand::Denied;
+use reports::{Advice, Scope, links};
+use std::collections::{BTreeMap, BTreeSet};
+use web::cell::Cell;
+use web::preferences::day;
+
+/// The licenses that are missing now. Compliance comes from the pools, because floating seats are out of compliance at
+/// once, while their advice waits for several days of need.
+pub struct Shortage {
+    missing: u64,
+    types: usize,
+    /// Since when a pool is out of compliance, and from when products may enforce.
+    since: Option<Millis>,
+    pub enforce: Option<Millis>,
+    /// The part that a renewal would bring back, and the ends of those terms.
+    expired: u64,
+    ends: BTreeSet<Millis>,
+    /// When the first products stop. `None` if a grace period is over, or nothing has expired.
+    stop: Option<Millis>,
+}
+
+impl Shortage {
+    pub fn of(scope: &Scope<'_>, advice: &[Advice<'_>]) -> Self {
+        let short = || scope.holdings().filter(|one| one.pool.shortage() > 0);
+        let mut missing: BTreeMap<_, _> =
+            short().map(|one| ((one.license.id, one.va.id), one.pool.shortage())).collect();
+        for position in advice.iter().flat_map(|one| &one.here).filter(|position| position.missing() > 0) {
+            let count = missing.entry((position.holding.license.id, position.holding.va.id)).or_default();
+            *count = position.missing().max(*count);
+        }
+        let expiries = || advice.iter().filter(|one| one.expired > 0).filter_map(|one| one.expiry.as_ref());
+        Self {
+            missing: missing.values().sum(),
+            types: BTreeSet::from_iter(missing.keys().map(|(license, _)| license)).len(),
+            since: short().filter_map(|one| one.pool.out_of_compliance_since).min(),
+            enforce: short().filter_map(|one| scope.state.enforced_from(one.pool)).min(),
+            expired: advice.iter().map(|one| one.expired).sum(),
+            ends: expiries().map(|expiry| expiry.last_day).collect(),
+            stop: expiries().map(|expiry| expiry.stop).min().flatten(),
+        }
+    }
+
+    fn heading(&self) -> String {
+        let missing = counted(self.missing, "license", "licenses");
+        match self.types {
+            _ if self.expired > 0 => format!("Renew {}", counted(self.expired, "expired license", "expired licenses")),
+            0 | 1 => format!("Shortage of {missing}"),
+            types => format!("Shortage of {missing} across {types} license types"),
+        }
+    }
+
+    /// The dates that explain the heading. Empty if only the advice says that licenses are missing.
+    fn sentences(&self, now: Millis) -> Vec<Cell> {
+        let mut sentences = Vec::new();
+        if let Some(end) = self.ends.first() {
+            let term = if self.ends.len() > 1 { "The first term" } else { "The term" };
+            sentences.push(format!("{term} expired after {}.", end.last_day()).into());
+            let stop = self.stop.map(|stop| deadline("Products stop on", stop, now));
+            sentences.push(stop.unwrap_or_else(|| "The grace period is over.".into()));
+        }
+        let others = self.missing.saturating_sub(self.expired);
+        if self.expired > 0 && others > 0 {
+            sentences.push(format!("{} missing.", counted(others, "more license is", "more licenses are")).into());
+        }
+        sentences.extend(self.since.map(|since| format!("Out of Compliance since {}.", day(since)).into()));
+        let before_stop = self.enforce.filter(|enforce| self.stop.is_none_or(|stop| *enforce < stop));
+        sentences.extend(before_stop.map(|enforce| deadline("Products may enforce from", enforce, now)));
+        sentences
+    }
+}
+
+/// As in "Products stop on 2027-03-17, in 9 days."
+fn deadline(what: &str, at: Millis, now: Millis) -> Cell {
+    let days = at.0.saturating_sub(now.0).div_ceil(Millis::DAY);
+    let left = if days == 0 { ".".to_owned() } else { format!(", in {}.", counted(days, "day", "days")) };
+    Cell::joined([Cell::from(what).and(Cell::from(day(at)).class("strong")), left.into()], "")
+}
+
+/// The title, and the sentences below it.
+pub fn headline(scope: &Scope<'_>, shortage: &Shortage, denied: &Denied<'_>, now: Millis) -> (String, Cell) {
+    let denials = (denied.count > 0).then(|| {
+        Cell::from(format!("Products were denied {}.", counted(denied.count, "license", "licenses")))
+            .and(denied.reasons())
+    });
+    if shortage.missing + shortage.expired > 0 {
+        let mut sentences = shortage.sentences(now).into_iter().chain(denials);
+        let first = sentences.next().unwrap_or_else(|| "Recent demand has exceeded the purchased quantity.".into());
+        return (shortage.heading(), first.class("dot bad").and(Cell::joined(sentences, " ")));
+    }
+    let is_shown = |id| scope.vas.iter().any(|(_, va)| Some(va.account) == id);
+    let expired_proof =
+        scope.state.alerts().find(|alert| alert.key.kind == AlertKind::ProofExpired && is_shown(alert.account));
+    if let Some(alert) = expired_proof {
+        return ("Synchronize to keep your licenses".into(), Cell::from(&alert.message).class("dot bad").and(denials));
+    }
+    if denied.count > 0 {
+        let heading = format!("{} denied", counted(denied.count, "license was", "licenses were"));
+        return (heading, Cell::from(denied.reasons()).class("dot bad"));
+    }
+    let blocked: Vec<_> = scope.vas.iter().flat_map(|(_, va)| scope.state.blocked_licenses(va.id)).collect();
+    if !blocked.is_empty() {
+        let names = Cell::joined(blocked.iter().take(SHOWN).map(|license| links::license(license)), ", ");
+        let lead = Cell::from("No term or grace period is running for").class("dot bad").and(names);
+        return (format!("{} cannot be used", counted(blocked.len(), "license", "licenses")), lead);
+    }
+    let instances: u64 = scope.vas.iter().map(|(_, va)| va.instances).sum();
+    if instances == 0 {
+        return ("No licenses are in use yet".into(), "No product instances are registered.".into());
+    }
+    let lead = format!("In Compliance, with {}.", counted(instances, "product instance", "product instances"));
+    ("Every license in use is covered".into(), Cell::from(lead).class("dot good"))
+}
