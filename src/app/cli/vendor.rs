@@ -29,8 +29,10 @@ enum Verb {
     /// List vendors.
     #[command(after_help = "Examples:\n  licraft vendor list -o json")]
     List,
-    /// Change the name, the central URL or the root certificate of a vendor.
-    #[command(after_help = "Examples:\n  licraft vendor set Acme --url https://central.acme.example:9444")]
+    /// Change a vendor's name, central URL or root certificate, or whether it sees your demand.
+    #[command(after_help = "Examples:
+  licraft vendor set Acme --url https://central.acme.example:9444
+  licraft vendor set Acme --share-demand false")]
     Set(SetArgs),
     /// Remove a vendor that has no accounts.
     #[command(after_help = "Examples:\n  licraft vendor remove Acme --yes")]
@@ -55,6 +57,9 @@ struct AddArgs {
     /// Never connect to its central, and exchange files instead.
     #[arg(long, conflicts_with = "url")]
     offline: bool,
+    /// Let the vendor see denials, waits and the purchase advice. Default: false.
+    #[arg(long, value_name = "BOOL")]
+    share_demand: Option<bool>,
     #[command(flatten)]
     _yes: Yes,
 }
@@ -73,6 +78,9 @@ struct SetArgs {
     /// File with its new root certificate.
     #[arg(long, value_name = "FILE", group = "changes")]
     root: Option<PathBuf>,
+    /// Let the vendor see denials, waits and the purchase advice, from the next synchronization on.
+    #[arg(long, value_name = "BOOL", group = "changes")]
+    share_demand: Option<bool>,
     #[command(flatten)]
     yes: Yes,
 }
@@ -82,11 +90,11 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
         Verb::Add(args) => add(args, context).await?,
         Verb::List => {
             let reply = context.call(ListVendorsRequest::default(), VendorsClient::list).await?;
-            context.list("vendors", &reply.vendors, &["id", "name", "url", "accounts", "fingerprint"]);
+            context.list("vendors", &reply.vendors, &["id", "name", "url", "accounts", "fingerprint", "sharesDemand"]);
         }
-        Verb::Set(SetArgs { vendor, name, url, root, yes }) => {
+        Verb::Set(SetArgs { vendor, name, url, root, share_demand, yes }) => {
             let root = root.as_deref().map(read).transpose()?;
-            let request = ChangeVendorRequest { vendor, name, url, root, force: false };
+            let request = ChangeVendorRequest { vendor, name, url, root, force: false, share_demand };
             let change = async |force: bool| {
                 let request = ChangeVendorRequest { force, ..request.clone() };
                 context.call(request, VendorsClient::change).await
@@ -111,12 +119,15 @@ async fn add(args: AddArgs, context: &Context) -> Result<(), CliError> {
     let file = args.string.strip_prefix('@').or_else(|| Path::new(&args.string).is_file().then_some(&args.string));
     let vendor_string = file.map_or_else(|| Ok(args.string.clone()), |file| read(file.as_ref()))?;
     let url = if args.offline { Some(String::new()) } else { args.url };
-    let request = AddVendorRequest { vendor_string, name: args.name.unwrap_or_default(), url };
+    let name = args.name.unwrap_or_default();
+    let request = AddVendorRequest { vendor_string, name, url, share_demand: args.share_demand };
     let vendor = context.call(request, VendorsClient::add).await?;
     let central = if vendor.url.is_empty() { "none; synchronize by exchanging files" } else { &vendor.url };
+    let sharing = if vendor.shares_demand { "shared" } else { "not shared" };
     let done = format!(
-        "Vendor {} is trusted.\nCentral: {central}\nRoot fingerprint: {}\nNext, run `licraft account request \
-         NAME --vendor {}` with the names and the code from the vendor.",
+        "Vendor {} is trusted.\nCentral: {central}\nRoot fingerprint: {}\n\
+         Denials, waits and purchase advice: {sharing} with the vendor\n\
+         Next, run `licraft account request NAME --vendor {}` with the names and the code from the vendor.",
         vendor.name,
         vendor.fingerprint,
         word(&vendor.name)

@@ -133,6 +133,7 @@ async fn account(scene: &mut Scene, start: Start) -> Result<()> {
         scene.program.run(&["--socket", &socket, "settings", "set", key, &value]).await?;
     }
     if start == Start::Bare {
+        scene.on(primary, &["vendor", "set", "id:0", "--share-demand", "true"]).await?;
         register(scene).await?;
     }
     scene.program.run(&["--socket", &socket, "sync", "now", "--account", ACCOUNT]).await?;

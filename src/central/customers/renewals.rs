@@ -26,6 +26,7 @@ pub struct Renewals {
     pub ending: Vec<Ending>,
     pub over_use: Vec<OverUsed>,
     pub silent: Vec<ServerRow>,
+    /// Only of customers who choose to share their demand. Others may be short of licenses too.
     #[serde(default)]
     pub unmet: Vec<Unmet>,
     /// The terms that have expired in the last year without a renewal, the latest first.

@@ -130,11 +130,11 @@ pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<View
         "/renewals/unmet" => (
             "Unmet demand",
             "Licenses that products needed but did not get at the last synchronization, with 30 days of denials \
-             and waits."
+             and waits. Only customers who choose to share their demand are listed, so others may be short too."
                 .into(),
             app.worklist(&viewer, &asked, UNMET, |lists, window| lists.unmet.page(window), unmet)
                 .await?
-                .empty("No product was denied a license, or had to wait."),
+                .empty("No customer has reported unmet demand."),
         ),
         "/renewals/silent" => (
             asked.title_or_file_name("Overdue customers", "silent-customers"),

@@ -57,6 +57,7 @@ pub fn shortfalls_key(virtual_account: u64) -> String {
     key(&["shortfalls", &virtual_account.to_string()])
 }
 
+/// Replaces the last report, so the figures disappear when a customer stops sharing its demand.
 pub fn note_shortfalls(snapshot: &Snapshot, book: &Book, mut reported: Shortfalls, change: &mut Change) -> Result<()> {
     // Only the vendor's tags count, so a server cannot fill the disk.
     reported.retain(|tag, _| book.held.contains_key(tag));

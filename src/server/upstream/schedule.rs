@@ -133,7 +133,8 @@ fn while_unpaid(pool: &Pool, last: Millis) -> Option<Millis> {
     (is_unpaid && (was_short || pool.balance() < 0)).then_some(last.plus(UNPAID_PAUSE))
 }
 
-/// The time after `last` that denials call for.
+/// The time after `last` that denials call for. This holds even if the demand is not shared with the vendor, although
+/// the time hints at a denial: otherwise a purchase that ends the shortage could take a week to arrive.
 fn after_denials(state: &State, account: &Account, last: Millis) -> Option<Millis> {
     let demands = state.virtual_accounts(account.id).flat_map(|va| state.unmet_demands(va.id));
     let demands: Vec<_> = demands.filter(|demand| order_could_meet(demand)).collect();

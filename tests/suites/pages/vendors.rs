@@ -65,6 +65,29 @@ async fn a_replaced_root_needs_a_confirmation_and_its_vendor_gets_the_accounts_b
 }
 
 #[tokio::test]
+async fn demand_is_shared_only_with_the_vendors_for_which_it_is_checked() {
+    let gui = Gui::new();
+    let cookie = gui.sign_in("admin", PASSWORD).await;
+    gui.done(Command::UseDataVersion { version: license::DATA_VERSION });
+    let shared = || {
+        let state = gui.ledger.state();
+        Vec::from_iter(state.vendors().map(|vendor| state.shares_demand(vendor.id)))
+    };
+    let [acme, bolt] = ["Acme", "Bolt"].map(|name| vendor(name, 1_000).to_string());
+    gui.saves("/vendors", &cookie, &[("vendor-string", &acme)]).await;
+    gui.saves("/vendors", &cookie, &[("vendor-string", &bolt), ("share-demand", "yes")]).await;
+    assert_eq!(shared(), [false, true]);
+    gui.get("/vendors", &cookie).await.says("Not shared");
+
+    gui.submit("/vendors/0", &cookie, &[("name", "Bolt"), ("share-demand", "yes")]).await.says("another name");
+    assert_eq!(shared(), [false, true], "a refused form changes nothing");
+    gui.saves("/vendors/0", &cookie, &[("name", "Acme"), ("share-demand", "yes")]).await;
+    gui.get("/vendors", &cookie).await.lacks("Not shared");
+    gui.saves("/vendors/0", &cookie, &[("name", "Acme")]).await;
+    assert_eq!(shared(), [false, true]);
+}
+
+#[tokio::test]
 async fn a_trusted_ca_keeps_its_warning_for_a_month_after_it_has_expired() {
     let gui = Gui::new();
     let cookie = gui.sign_in("admin", PASSWORD).await;

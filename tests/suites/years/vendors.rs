@@ -46,7 +46,9 @@ fn add_vendor(rig: &Rig, central: &Service) -> (VendorId, VendorRoot) {
         url: String::new(),
         adopted: Vec::new(),
     };
-    (VendorId(created(rig, command)), root)
+    let vendor = VendorId(created(rig, command));
+    rig.ledger.must(Command::ShareDemand { vendor, is_shared: true });
+    (vendor, root)
 }
 
 fn payload(document: &[u8]) -> String {

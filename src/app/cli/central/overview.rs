@@ -124,7 +124,11 @@ pub async fn renewals(dir: &Path, RenewalsArgs { days }: RenewalsArgs, format: F
         ("ending", ends.as_str(), due.ending.into_iter().map(ending).collect()),
         ("lapsed", "Expired in the last year without a renewal", due.lapsed.into_iter().map(ending).collect()),
         ("overUse", "Overage (`licraft central order add`)", due.over_use.into_iter().map(over_use).collect()),
-        ("unmet", "Unmet demand (denials and waits in the last 30 days)", due.unmet.into_iter().map(unmet).collect()),
+        (
+            "unmet",
+            "Unmet demand (denials and waits in the last 30 days, only of customers who share them)",
+            due.unmet.into_iter().map(unmet).collect(),
+        ),
         (
             "silent",
             "Overdue servers (ask the customers to synchronize)",

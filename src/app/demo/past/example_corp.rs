@@ -69,6 +69,7 @@ impl ExampleCorp {
         let settings =
             Settings { host_common_name: VIP.to_string(), vendor_root: past.root.pem(), ..Settings::default() };
         first.push(Command::SetSettings { settings });
+        first.push(Command::ShareDemand { vendor: license::VendorId::FIRST, is_shared: true });
         let server = Server::found(past, sealer, first, SMART_ACCOUNT, ACCOUNT).await?;
         let branch = Command::CreateVirtualAccount { account: server.account, name: BRANCH.into() };
         let branch = VirtualAccountId(create(&*server.ledger, branch).await?);

@@ -18,7 +18,7 @@ pub struct Vendor<'a> {
     pub url: &'a str,
 }
 
-/// The record of a [`Vendor`]. For the first vendor it is optional, and has only the name.
+/// The record of a [`Vendor`]. For the first vendor it is optional, and has neither root nor URL.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct StoredVendor {
@@ -26,6 +26,8 @@ pub struct StoredVendor {
     pub name: String,
     pub root: String,
     pub url: String,
+    /// The opposite of [`State::shares_demand`], because vendors from before version 10 lack this field.
+    pub hides_demand: bool,
 }
 
 impl VendorId {
@@ -61,6 +63,12 @@ impl State {
     #[must_use]
     pub fn has_several_vendors(&self) -> bool {
         !self.vendors.is_empty() && self.vendors().nth(1).is_some()
+    }
+
+    /// Whether synchronizations tell this vendor about denials, waits, unmet demand and the purchase advice.
+    #[must_use]
+    pub fn shares_demand(&self, vendor: VendorId) -> bool {
+        self.vendors.get(&vendor).is_none_or(|stored| !stored.hides_demand)
     }
 
     pub fn accounts_of(&self, vendor: VendorId) -> impl Iterator<Item = &Account> {

@@ -39,9 +39,12 @@ pub struct SentAdvice {
 }
 
 impl State {
-    /// `None` if the account lacks nothing of this license.
+    /// `None` if the account lacks nothing of this license, or does not share its demand with the vendor.
     #[must_use]
     pub fn shortfall(&self, license: &License) -> Option<Shortfall> {
+        if !self.shares_demand(self.account(license.account)?.vendor) {
+            return None;
+        }
         let mut shortfall = Shortfall::default();
         for va in self.virtual_accounts(license.account) {
             shortfall.unmet += self.pool(va.id, license.id).map_or(0, |pool| pool.unmet_by_shortage);

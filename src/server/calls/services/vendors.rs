@@ -33,9 +33,14 @@ impl proto::calls::Vendors for Service {
         let name = input::typed::trim(&request.name);
         let _lock = self.changing_settings.lock().await;
         let state = self.state();
-        if let Some(known) = state.vendors().find(|vendor| root_of(*vendor).as_ref() == Some(&root)) {
-            return repeated(message(&state, known), name, &url);
+        if let Some(id) = call.answered(&state) {
+            return self.vendor(id?);
         }
+        if let Some(known) = state.vendors().find(|vendor| root_of(*vendor).as_ref() == Some(&root)) {
+            return repeated(message(&state, known), name, &url, request.share_demand);
+        }
+        let is_shared_by_default = !state.has_privacy_choices();
+        let sharing = changed_sharing(&state, is_shared_by_default, request.share_demand)?;
         // From now on lists show the first vendor's name, and the state cannot read it from the certificate.
         if let Some(first) = state.vendors().find(|vendor| vendor.name != name_of(*vendor)) {
             let naming = Command::SetVendor {
@@ -49,6 +54,13 @@ impl proto::calls::Vendors for Service {
         }
         let name = if name.is_empty() { free_name(&state, &root) } else { name.to_owned() };
         let command = Command::SetVendor { vendor: None, name, root: root.pem(), url, adopted: adopted(&state, &root) };
+        let command = match sharing {
+            Some(is_shared) => {
+                let vendor = VendorId(self.step(&call, &permit, command).await?);
+                Command::ShareDemand { vendor, is_shared }
+            }
+            None => command,
+        };
         self.vendor(Service::change(self, &call, |_| Ok((permit, command))).await?)
     }
 
@@ -68,10 +80,19 @@ impl proto::calls::Vendors for Service {
             Some(pem) => read_root(pem.as_bytes())?.pem(),
             None => vendor.root.to_owned(),
         };
+        let sharing = changed_sharing(&state, state.shares_demand(vendor.id), request.share_demand)?;
         if !request.force {
             self.check_dependents(&state, vendor, &root, &url).await?;
         }
-        let command = Command::SetVendor { vendor: Some(vendor.id), name, root, url, adopted: Vec::new() };
+        let has_other_changes = name != vendor.name || root != vendor.root || url != vendor.url;
+        let mut command = Command::SetVendor { vendor: Some(vendor.id), name, root, url, adopted: Vec::new() };
+        // The sharing comes last, so that a refused name or URL leaves it unchanged.
+        if let Some(is_shared) = sharing {
+            if has_other_changes {
+                self.step(&call, &permit, command).await?;
+            }
+            command = Command::ShareDemand { vendor: vendor.id, is_shared };
+        }
         self.vendor(Service::change(self, &call, |_| Ok((permit, command))).await?)
     }
 
@@ -150,12 +171,26 @@ fn checked_url(text: &str) -> Result<String, AdminError> {
     checked.map_err(|why| AdminError::new(Kind::Invalid, "this is not a central URL").because(why).at("url"))
 }
 
+/// The `requested` choice whether to share the demand, if it differs from the `current` one.
+fn changed_sharing(state: &State, current: bool, requested: Option<bool>) -> Result<Option<bool>, AdminError> {
+    if requested.is_none_or(|requested| requested == current) {
+        return Ok(None);
+    }
+    if !state.has_privacy_choices() {
+        let why = "demand is shared with every vendor until the upgrade is finished";
+        return Err(AdminError::new(Kind::State, why).at("share_demand").run("ha upgrade --finish"));
+    }
+    Ok(requested)
+}
+
 /// The outcome of adding a vendor that is already there.
-fn repeated(known: Vendor, name: &str, url: &str) -> Result<Vendor, AdminError> {
+fn repeated(known: Vendor, name: &str, url: &str, share_demand: Option<bool>) -> Result<Vendor, AdminError> {
     let change = if known.url.trim_end_matches('/') != url.trim_end_matches('/') {
         format!("--url {}", word(url))
     } else if !name.is_empty() && name != known.name {
         format!("--name {}", word(name))
+    } else if share_demand.is_some_and(|is_shared| is_shared != known.shares_demand) {
+        format!("--share-demand {}", !known.shares_demand)
     } else {
         return Ok(known);
     };
@@ -224,5 +259,6 @@ fn message(state: &State, vendor: license::Vendor<'_>) -> Vendor {
         url: vendor.url.to_owned(),
         accounts: state.accounts_of(vendor.id).count() as u64,
         fingerprint: root_of(vendor).map(|root| root.fingerprint()).unwrap_or_default(),
+        shares_demand: state.shares_demand(vendor.id),
     }
 }

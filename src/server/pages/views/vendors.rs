@@ -6,7 +6,7 @@ use crate::view::{Viewer, frame};
 use axum::extract::{Path, State as Of};
 use axum::response::Response;
 use axum::{Extension, Router};
-use license::{Action, Place};
+use license::{Action, Place, State};
 use net::{AdminError, Kind};
 use proto::admin::{AddVendorRequest, ChangeVendorRequest, ListVendorsRequest, Vendor, VendorRef};
 use proto::calls::Vendors;
@@ -21,8 +21,14 @@ use web::table::{Column, Row, Table, Verb, column, numbers};
 const HREF: &str = "/vendors";
 /// The field of a form whose consequences the user has confirmed.
 const FORCE: &str = "force";
-const COLUMNS: &[Column] =
-    &[column("Vendor"), column("Central URL"), numbers("Accounts"), column("Root Fingerprint").minor()];
+const SHARE_DEMAND: &str = "share-demand";
+const COLUMNS: &[Column] = &[
+    column("Vendor"),
+    column("Central URL"),
+    numbers("Accounts"),
+    column("Root Fingerprint").minor(),
+    column("Demand"),
+];
 
 pub fn routes() -> Router<Arc<App>> {
     Router::new()
@@ -42,6 +48,16 @@ pub fn offline_field() -> Field {
     field("offline", "Air-gapped: exchange files instead of connecting to central").kind("checkbox")
 }
 
+/// `None` until the upgrade that brings this choice is finished.
+fn sharing_field(state: &State, is_shared: bool) -> Option<Field> {
+    let checkbox = field(SHARE_DEMAND, "Share demand with this vendor")
+        .kind("checkbox")
+        .value(if is_shared { "yes" } else { "" })
+        .about("share_demand")
+        .hint("The vendor sees denials, waits and your purchase advice for each license, but no users or hosts.");
+    state.has_privacy_choices().then_some(checkbox)
+}
+
 pub fn is_forced(form: &Form) -> bool {
     !form.text(FORCE).is_empty()
 }
@@ -51,7 +67,7 @@ pub fn confirmation(app: &App, viewer: &Viewer, form: &Form, error: &AdminError)
     if error.field != FORCE {
         return None;
     }
-    let names = ["name", "central-url", "vendor-root", SHOWN];
+    let names = ["name", "central-url", "vendor-root", SHARE_DEMAND, SHOWN];
     let sent = names.into_iter().filter_map(|name| Some(hidden(name, form.all(name).pop()?)));
     let form = Fields::new("", "", "Replace", sent.chain([hidden(FORCE, "yes")])).says(&error.why).cancel(HREF);
     Some(frame(&app.state(), viewer, HREF, "Replace the vendor's root or URL").form(form).page())
@@ -71,16 +87,19 @@ async fn find(app: &App, viewer: &Viewer, id: u64) -> Result<Vendor, AdminError>
 async fn list(app: &App, viewer: &Viewer, entered: Entered) -> Answer {
     let state = app.state();
     let may_change = viewer.may(Action::ManageSettings, Place::Server, &state);
-    let row = |Vendor { id, name, url, accounts, fingerprint }: Vendor| {
+    let row = |Vendor { id, name, url, accounts, fingerprint, shares_demand }: Vendor| {
         let verbs = [
             may_change.then(|| Verb::link("Edit", format!("{HREF}/{id}"))),
             (may_change && accounts == 0).then(|| Verb::link("Remove", format!("{HREF}/{id}/remove"))),
         ];
-        Row::new(cells![name, url, accounts, Cell::from(fingerprint).class("mono")], verbs.into_iter().flatten())
+        let demand = if shares_demand { "Shared" } else { "Not shared" };
+        let cells = cells![name, url, accounts, Cell::from(fingerprint).class("mono"), demand];
+        Row::new(cells, verbs.into_iter().flatten())
     };
     let table = Table::small(COLUMNS, all(app, viewer).await?.into_iter().map(row)).empty("No vendors yet.");
     let name = field("name", "Name").hint("Leave empty to use the name in the vendor string.");
-    let form = Fields::new("New vendor", HREF, "Add vendor", [string_field().required(), name, offline_field()]);
+    let fields = [string_field().required(), name, offline_field()].into_iter().chain(sharing_field(&state, false));
+    let form = Fields::new("New vendor", HREF, "Add vendor", fields);
     Ok(frame(&state, viewer, HREF, "Accounts").entered(entered).table(table).form(may_change.then_some(form)).page())
 }
 
@@ -90,26 +109,33 @@ async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> An
 
 async fn add(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Answer {
     let url = (form.text("offline") == "yes").then(String::new);
-    let request = AddVendorRequest { vendor_string: form.text("vendor-string"), name: form.text("name"), url };
+    let request = AddVendorRequest {
+        vendor_string: form.text("vendor-string"),
+        name: form.text("name"),
+        url,
+        share_demand: (form.text(SHARE_DEMAND) == "yes").then_some(true),
+    };
     match Vendors::add(&app.context.service, viewer.request(&form, request)).await {
         Ok(_) => Ok(Done::VendorAdded.at(HREF)),
         Err(error) => list(&app, &viewer, Entered::refused(form, error)).await,
     }
 }
 
-fn fields(vendor: &Vendor) -> [Field; 3] {
-    [
+fn fields(state: &State, vendor: &Vendor) -> Vec<Field> {
+    let mut fields = vec![
         field("name", "Name").value(&vendor.name).required(),
         field("central-url", "Central URL").value(&vendor.url).about("url").hint("Leave empty to exchange files."),
         field("vendor-root", "New root certificate")
             .kind("file")
             .about("root")
             .hint("Only if the vendor has replaced its root."),
-    ]
+    ];
+    fields.extend(sharing_field(state, vendor.shares_demand));
+    fields
 }
 
 fn edit_page(app: &App, viewer: &Viewer, vendor: &Vendor, entered: Entered) -> Response {
-    let form = Fields::new("", "", "Save", fields(vendor)).editing().cancel(HREF);
+    let form = Fields::new("", "", "Save", fields(&app.state(), vendor)).editing().cancel(HREF);
     frame(&app.state(), viewer, HREF, &vendor.name).entered(entered).form(form).page()
 }
 
@@ -122,7 +148,8 @@ async fn change(Of(app): Of<Arc<App>>, Path(id): Path<u64>, Posted { viewer, mut
     let _lock = app.edits.lock("settings", "").await;
     let vendor = find(&app, &viewer, id).await?;
     let changed = async {
-        merge(&fields(&vendor), &mut form)?;
+        let state = app.state();
+        merge(&fields(&state, &vendor), &mut form)?;
         let root = form.text("vendor-root");
         let request = ChangeVendorRequest {
             vendor: format!("id:{id}"),
@@ -130,6 +157,7 @@ async fn change(Of(app): Of<Arc<App>>, Path(id): Path<u64>, Posted { viewer, mut
             url: Some(form.text("central-url")),
             root: (!root.is_empty()).then_some(root),
             force: is_forced(&form),
+            share_demand: state.has_privacy_choices().then(|| form.text(SHARE_DEMAND) == "yes"),
         };
         Vendors::change(&app.context.service, viewer.request(&form, request)).await
     };

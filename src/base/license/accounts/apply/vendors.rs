@@ -25,13 +25,17 @@ impl Apply<'_> {
             let message = format!("There already is a vendor \"{name}\"; give this one another name.");
             return Err(refuse(Reason::Exists, message).at("name"));
         }
+        let hides_demand = match id {
+            Some(known) => !self.state.shares_demand(known),
+            None => self.state.has_privacy_choices(),
+        };
         let (id, kind, verb) = match (id, self.state.vendors().count()) {
             (Some(id), _) => (id, "vendor-changed", "changed"),
             (None, 0) => (VendorId::FIRST, "vendor-added", "added"),
             (None, ..MAX_VENDORS) => (VendorId(self.next_id()), "vendor-added", "added"),
             (None, _) => return Err(refuse(Reason::Limit, format!("There are already {MAX_VENDORS} vendors."))),
         };
-        let mut stored = StoredVendor { id, name: name.to_owned(), root: root.to_owned(), url: url.to_owned() };
+        let mut stored = StoredVendor { id, name: name.into(), root: root.into(), url: url.into(), hides_demand };
         if id == VendorId::FIRST {
             self.set_first_central(std::mem::take(&mut stored.root), std::mem::take(&mut stored.url));
         }
@@ -39,6 +43,33 @@ impl Apply<'_> {
         self.adopt_accounts(id, adopted);
         self.event(Severity::Informational, None, kind, format!("Vendor \"{name}\" was {verb}."));
         Ok(Outcome::Created(id.0))
+    }
+
+    /// Takes effect when the next synchronization begins, because an outstanding request must keep its bytes. Returns
+    /// the vendor's id, as [`Self::set_vendor`] does.
+    pub fn share_demand(&mut self, id: VendorId, is_shared: bool) -> Done {
+        let name = self.vendor(id)?.name.to_owned();
+        if is_shared != self.state.shares_demand(id) {
+            self.store_sharing(id, is_shared);
+            let verb = if is_shared { "now" } else { "no longer" };
+            let message = format!("Denials, waits and purchase advice are {verb} shared with vendor \"{name}\".");
+            self.event(Severity::Informational, None, "vendor-changed", message);
+        }
+        Ok(Outcome::Created(id.0))
+    }
+
+    /// The setting `vendor-root` is about to become `root`. If it was empty, that adds the first vendor.
+    pub fn note_first_root(&mut self, root: &str) {
+        let is_added = !root.is_empty() && self.state.vendor(VendorId::FIRST).is_none();
+        if is_added && self.state.has_privacy_choices() {
+            self.store_sharing(VendorId::FIRST, false);
+        }
+    }
+
+    fn store_sharing(&mut self, id: VendorId, is_shared: bool) {
+        let unnamed = || StoredVendor { id, name: Vendor::UNNAMED.to_owned(), ..StoredVendor::default() };
+        let stored = self.state.vendors.row(&id).cloned().unwrap_or_else(unnamed);
+        self.state.vendors.put(StoredVendor { hides_demand: !is_shared, ..stored }, self.changes);
     }
 
     /// With another vendor's root or URL, a vendor would get that vendor's licenses or send it its own usage.

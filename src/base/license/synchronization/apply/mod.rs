@@ -307,5 +307,13 @@ impl Apply<'_> {
         for (id, shortfall) in Vec::from_iter(changed.map(|(license, shortfall)| (license.id, shortfall))) {
             self.change_license(id, |license| license.shortfall_sent = shortfall);
         }
+        // Otherwise outdated advice could be sent when the demand is shared again.
+        if self.state.account(account).is_some_and(|account| !self.state.shares_demand(account.vendor)) {
+            for license in Vec::from_iter(self.state.licenses(account).map(|license| license.id)) {
+                if self.state.sent_advice(license).is_some() {
+                    self.state.sent_advice.remove(&license, self.changes);
+                }
+            }
+        }
     }
 }
