@@ -15,7 +15,9 @@ use serde_json::{Number, Value};
 #[command(after_help = "Examples:
   licraft report show
   licraft report show order-list --csv
-  licraft report show pool-size --search SOLVER --seats 25")]
+  licraft report show pool-size --search SOLVER --seats 25
+  licraft report show seat-use --by group --from 2030-01-01 --until 2030-01-31
+  licraft report show seat-history --license SOLVER --at 2030-01-31T14:30Z")]
 pub struct Args {
     /// Name of the report.
     name: Option<String>,
@@ -32,13 +34,29 @@ pub struct Args {
     /// For pool-size: also estimate a pool of this size.
     #[arg(long, value_name = "N", requires = "name")]
     seats: Option<u64>,
+    /// For seat-history, use-by-hour and denials: only the license with this tag.
+    #[arg(long, value_name = "LICENSE", requires = "name")]
+    license: Option<String>,
+    /// For seat-use: sum by user, group, label or virtual-account. For changes: who made them.
+    #[arg(long, value_name = "NAME", requires = "name")]
+    by: Option<String>,
+    /// For seat-history: only those who held seats at this time (UTC, unless it has an offset).
+    #[arg(long, value_name = "TIME", requires = "name", conflicts_with = "after")]
+    at: Option<String>,
+    /// For seat-history: only the finished holds after this cursor, oldest first. Start with 0.
+    #[arg(long, value_name = "CURSOR", requires = "name")]
+    after: Option<u64>,
+    /// Print only the first rows, at most 10,000.
+    #[arg(long, value_name = "N", requires = "name")]
+    max_rows: Option<u64>,
     /// Print CSV, as the web UI exports it.
     #[arg(long, requires = "name")]
     csv: bool,
 }
 
 pub async fn run(args: Args, context: &Context) -> Result<(), CliError> {
-    let Args { name, place, search: Search { search }, from, until, seats, csv } = args;
+    let Args { name, place, search: Search { search }, from, until, seats, license, by, at, after, max_rows, csv } =
+        args;
     let Some(report) = name else {
         let row = |report: Report| {
             Row::new()
@@ -50,8 +68,22 @@ pub async fn run(args: Args, context: &Context) -> Result<(), CliError> {
         return Ok(());
     };
     let VirtualAccountRef { account, virtual_account } = place.into();
-    let [from, until] = [from, until].map(Option::unwrap_or_default);
-    let request = ShowReportRequest { account, virtual_account, report, search, from, until, seats, csv };
+    let [from, until, license, by, at] = [from, until, license, by, at].map(Option::unwrap_or_default);
+    let request = ShowReportRequest {
+        account,
+        virtual_account,
+        report,
+        search,
+        from,
+        until,
+        seats,
+        csv,
+        license,
+        by,
+        at,
+        after,
+        max_rows,
+    };
     let table = context.call(request, AnalyticsClient::show_report).await?;
     table.gaps.iter().for_each(|gap| errln!("WARNING: {gap}"));
     match csv {

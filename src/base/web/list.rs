@@ -13,7 +13,7 @@ const MAX_SEARCH: usize = 128;
 const MAX_PRINTED: usize = 5_000;
 /// The parameters that choose rows. `va` is an account or a virtual account, and `show` a quick filter.
 const FILTERS: &[&str] =
-    &["q", "va", "show", "label", "kind", "by", "from", "until", "type", "version", "license", "seats"];
+    &["q", "va", "show", "label", "kind", "by", "from", "until", "type", "version", "license", "seats", "at", "after"];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Format {
@@ -77,6 +77,12 @@ impl Asked {
     /// All rows that match the filters of a URL.
     pub fn all_at(format: Format, uri: &Uri) -> Self {
         Self { format, rows: usize::MAX, ..Self::read(uri) }
+    }
+
+    /// Only the first rows.
+    #[must_use]
+    pub fn first(self, rows: usize) -> Self {
+        Self { page: 1, rows: rows.max(1), ..self }
     }
 
     /// The title of a page that was renamed. A CSV download is named after the title, and keeps its released name.

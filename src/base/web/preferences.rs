@@ -64,6 +64,30 @@ pub fn start_of_day(text: &str, later: i64) -> Option<Millis> {
     Some(Millis(date.to_zoned(PagePreferences::here().zone).ok()?.timestamp().as_millisecond().max(1).unsigned_abs()))
 }
 
+/// Reads a day with a time, as in `2027-03-17 14:30`. It is in the user's zone unless it has an offset.
+pub fn moment(text: &str) -> Option<Millis> {
+    // A day alone would silently mean midnight.
+    if !text.contains(':') {
+        return None;
+    }
+    let local = || text.parse::<jiff::civil::DateTime>()?.to_zoned(PagePreferences::here().zone);
+    let moment = text.parse::<Timestamp>().or_else(|_| local().map(|zoned| zoned.timestamp())).ok()?;
+    u64::try_from(moment.as_millisecond()).ok().map(Millis)
+}
+
+/// The whole hours since Monday 00:00 in the user's zone. `None` if the time is out of range.
+pub fn hour_of_week(at: Millis) -> Option<usize> {
+    let moment = Timestamp::from_millisecond(i64::try_from(at.0).ok()?).ok()?;
+    let local = PagePreferences::here().zone.to_datetime(moment);
+    let day = usize::from(local.weekday().to_monday_zero_offset().unsigned_abs());
+    Some(day * 24 + usize::from(local.hour().unsigned_abs()))
+}
+
+/// The name of the user's zone, as in `Europe/Berlin`.
+pub fn zone_name() -> String {
+    PagePreferences::here().zone.iana_name().unwrap_or("UTC").to_owned()
+}
+
 /// A time in the user's zone, in the format of `strftime`.
 pub fn formatted(at: Millis, format: &str) -> Option<String> {
     let moment = Timestamp::from_millisecond(i64::try_from(at.0).ok()?).ok()?;
@@ -92,5 +116,18 @@ mod tests {
         let unknown = in_zone("Mars/Olympus").around(async { local(winter) }).await;
         assert_eq!(unknown.as_deref(), Some("2025-11-23 02:08 UTC"));
         assert_eq!(local(Millis(u64::MAX)), None);
+    }
+
+    #[tokio::test]
+    async fn a_typed_time_is_in_the_users_zone_unless_it_has_an_offset() {
+        let sunday = Millis(1_763_863_680_000);
+        let read = async {
+            for text in ["2025-11-23 03:08", "2025-11-23T02:08:00.000Z", "2025-11-23T04:08+02:00"] {
+                assert_eq!(moment(text), Some(sunday), "{text}");
+            }
+            assert_eq!(["", "2025-11-23", "03:08", "2025-11-31 03:08"].map(moment), [None; 4]);
+            assert_eq!(hour_of_week(sunday), Some(6 * 24 + 3));
+        };
+        in_zone("Europe/Berlin").around(read).await;
     }
 }

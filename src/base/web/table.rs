@@ -276,9 +276,14 @@ impl Table {
         self.rows.iter().map(|row| row.cells.iter().map(|cell| cell.text.clone()).collect())
     }
 
-    /// Whether the table has a filter of this name that is typed.
-    pub fn has_input(&self, name: &str) -> bool {
-        self.tools.inputs.iter().any(|(own, ..)| *own == name)
+    /// The number of rows on all pages.
+    pub const fn total(&self) -> usize {
+        self.total
+    }
+
+    /// Whether the table has a filter of this name, typed or chosen.
+    pub fn has_filter(&self, name: &str) -> bool {
+        self.has_choice(name) || self.tools.inputs.iter().any(|(own, ..)| *own == name)
     }
 
     /// Adds the search field with this label, and the other tools of a list.
@@ -291,6 +296,11 @@ impl Table {
     pub fn hiding(mut self, titles: &[&str]) -> Self {
         self.columns.iter_mut().for_each(|column| column.shown &= !titles.contains(&column.title));
         self
+    }
+
+    /// Keeps only the tools, so that the user can correct a filter.
+    pub fn without_rows(self) -> Self {
+        Self { rows: Vec::new(), total: 0, ..self }
     }
 
     /// The sentence for a table without rows.

@@ -1,7 +1,7 @@
 //! The report of denials and waits.
 
 use super::seats::duration;
-use super::{Scope, links};
+use super::{Scope, links, seat_history};
 use license::{
     AccountId, DenialOutcome, DenialReason, DenialRecord, Event, Millis, Requester, Severity, State, Subject, Topic,
     VirtualAccountId,
@@ -11,7 +11,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use web::cell::{Cell, link, prose};
 use web::cells;
-use web::list::Asked;
+use web::list::{Asked, href};
 use web::table::{Column, Table, column, numbers, sentences};
 use web::view::{Badge, Time, Tone, severity};
 
@@ -136,6 +136,18 @@ pub fn license(state: &State, record: &DenialRecord) -> Cell {
     record.license.and_then(|id| state.license(id)).map_or_else(|| record.tag.as_str().into(), links::license)
 }
 
+/// A link to those who held the seats at the first attempt. Empty unless the license is floating.
+#[must_use]
+pub fn holders_link(state: &State, record: &DenialRecord) -> Cell {
+    let license = record.license.and_then(|id| state.license(id));
+    let Some(license) = license.filter(|license| license.policy.lease_seconds > 0) else { return Cell::default() };
+    // A deleted virtual account cannot be chosen, but its account includes it.
+    let place = state.virtual_account(record.va).map_or(license.account.0, |va| va.id.0).to_string();
+    let at = machine::rfc3339(record.at);
+    let filters = [("va", place.as_str()), ("license", &license.tag), ("at", &at)];
+    link("Seat holders", href(&format!("/reports/{}", seat_history::NAME), filters))
+}
+
 #[must_use]
 pub fn outcome(name: &str) -> Badge {
     match name {
@@ -203,7 +215,7 @@ fn cells(scope: &Scope<'_>, item: Item<'_>) -> Vec<Cell> {
     let deleted = || state.deleted(record.va.0).map(|va| format!("{} (deleted)", va.name)).into();
     let waited = waited(state, record);
     cells![
-        Time(record.at),
+        Cell::from(Time(record.at)).below(holders_link(state, record)),
         user.as_str(),
         if host.is_empty() { name.as_str() } else { host },
         address.as_str(),

@@ -5,6 +5,7 @@ use license::{
     AccountId, Action, Deleted, DeletedKind, HISTORY_DAYS, LicenseId, MAX_DENIALS_PER_POOL, MAX_EVENTS, MAX_OLD_AUDIT,
     MAX_OLD_EVENTS, MAX_PAST_ALERTS, MAX_USAGE_DAYS, Millis, Place, State, Topic, VirtualAccountId,
 };
+use std::collections::{BTreeMap, BTreeSet};
 use web::cell::Cell;
 use web::view::{counted, number};
 
@@ -18,7 +19,27 @@ pub(crate) struct Held<'a> {
     pub tag: &'a str,
 }
 
-impl Held<'_> {
+impl<'a> Held<'a> {
+    /// `None` if the license was deleted so long ago that its name is gone.
+    pub fn of(state: &'a State, account: AccountId, va: VirtualAccountId, license: LicenseId) -> Option<Self> {
+        let (name, tag) = match (state.license(license), state.deleted(license.0)) {
+            (Some(known), _) => (&known.name, &known.tag),
+            (_, Some(Deleted { name, was: DeletedKind::License { tag }, .. })) => (name, tag),
+            _ => return None,
+        };
+        Some(Self { account, va, license, name, tag })
+    }
+
+    /// Whether the filter `license` lets it pass. The filter is empty, a tag or a name.
+    pub fn matches_license(&self, filter: &str) -> bool {
+        ["", self.tag, self.name].contains(&filter)
+    }
+
+    /// The day of its oldest daily summary.
+    pub fn first_summary(&self, state: &State) -> Option<u64> {
+        state.pool_days(self.va, self.license, 0..=state.today()).next().map(|summary| summary.day)
+    }
+
     pub fn license_link(&self, state: &State) -> Cell {
         let plain = || Cell::from(if self.name.is_empty() { self.tag } else { self.name });
         state.license(self.license).map_or_else(plain, links::license)
@@ -67,15 +88,25 @@ impl<'a> Scope<'a> {
         let state = self.state;
         let mut all = Vec::new();
         for (account, va) in self.places_with_history() {
-            for license in state.licenses_with_usage(va) {
-                let (name, tag) = match (state.license(license), state.deleted(license.0)) {
-                    (Some(known), _) => (&known.name, &known.tag),
-                    (_, Some(Deleted { name, was: DeletedKind::License { tag }, .. })) => (name, tag),
-                    _ => continue,
-                };
-                all.push(Held { account, va, license, name, tag });
-            }
+            let licenses = state.licenses_with_usage(va).into_iter();
+            all.extend(licenses.filter_map(|license| Held::of(state, account, va, license)));
         }
+        all.sort_by_cached_key(|held| proto::natural(held.name));
+        all
+    }
+
+    /// The floating licenses that each virtual account has or had, by name.
+    pub(crate) fn floating_pools(&self) -> Vec<Held<'a>> {
+        let state = self.state;
+        let accounts: BTreeMap<_, _> = self.places_with_history().map(|(account, va)| (va, account)).collect();
+        let is_floating = |id: &LicenseId| state.license(*id).is_some_and(|license| license.policy.lease_seconds > 0);
+        let mut pools = BTreeSet::from_iter(state.logged_pools());
+        for &va in accounts.keys() {
+            let present = state.pools(va).map(|pool| pool.license).filter(is_floating);
+            pools.extend(present.chain(state.summarized_licenses(va)).map(|license| (va, license)));
+        }
+        let seen = pools.into_iter().filter_map(|(va, license)| Held::of(state, *accounts.get(&va)?, va, license));
+        let mut all = Vec::from_iter(seen);
         all.sort_by_cached_key(|held| proto::natural(held.name));
         all
     }

@@ -12,13 +12,16 @@ mod licenses;
 pub mod links;
 mod pool_size;
 mod products;
+mod seat_history;
 mod seats;
+mod use_by_hour;
 
-pub use advice::Advice;
+pub use advice::{Advice, Claim, Expiry};
 pub use buying::{Ending, Position};
 pub use charts::{Chart, Charts, Course};
 pub use forecast::{Forecast, Trend};
 pub use history::{audit_gap, audit_retention};
+pub use use_by_hour::Week;
 
 use license::{
     Account, AccountId, Action, Alert, License, LicenseId, Place, Pool, Requirement, Rights, State, VirtualAccount,
@@ -29,7 +32,8 @@ use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use web::list::{Asked, Format};
-use web::table::Table;
+use web::table::{Row, Table};
+use web::view::number;
 
 /// The name by which people know this server.
 #[must_use]
@@ -134,6 +138,19 @@ impl<'a> Scope<'a> {
     }
 }
 
+/// A value of a filter that a report cannot use.
+#[non_exhaustive]
+pub struct BadFilter {
+    pub message: String,
+    pub hint: &'static str,
+}
+
+impl BadFilter {
+    const fn new(message: String, hint: &'static str) -> Self {
+        Self { message, hint }
+    }
+}
+
 #[derive(Clone, Copy)]
 pub struct Report {
     pub name: &'static str,
@@ -145,18 +162,40 @@ pub struct Report {
     pub charts: Option<fn(&Scope<'_>, &Asked) -> Charts>,
     /// Sentences about rows that are no longer kept.
     pub gaps: fn(&Scope<'_>, &Asked) -> Vec<String>,
+    /// Charts by hour of the week.
+    pub weeks: fn(&Scope<'_>, &Asked) -> Vec<Week>,
+    /// Call this first, because the other functions ignore a filter that they cannot read.
+    pub check: fn(&Scope<'_>, &Asked) -> Result<(), BadFilter>,
+    /// Whether it can have hundreds of thousands of rows. See [`Self::MAX_ROWS`].
+    pub is_long: bool,
 }
 
 impl Report {
-    pub const ALL: [Self; 13] = [
+    /// The rows of a long report in one response or notification. As cells, they take about 30 MB.
+    pub const MAX_ROWS: usize = 10_000;
+
+    /// What most reports have in common.
+    const PLAIN: Self = Self {
+        name: "",
+        title: "",
+        file_name: "",
+        about: "",
+        table: |_, asked, _| Table::of(asked, &[], Vec::<Row>::new()),
+        charts: None,
+        gaps: |_, _| Vec::new(),
+        weeks: |_, _| Vec::new(),
+        check: |_, _| Ok(()),
+        is_long: false,
+    };
+
+    pub const ALL: [Self; 15] = [
         Self {
             name: "order-list",
             title: "Order list",
             file_name: "order-list",
             about: "What to buy after spare licenses are moved, and what to renew in the next 90 days. Only virtual accounts that you may see are counted.",
             table: |scope, asked, _| licenses::order_list(scope, asked),
-            charts: None,
-            gaps: |_, _| Vec::new(),
+            ..Self::PLAIN
         },
         Self {
             name: "position",
@@ -164,8 +203,8 @@ impl Report {
             file_name: "license-position",
             about: "Licenses purchased and in use at the end of a day (UTC), as evidence for an audit.",
             table: |scope, asked, _| licenses::position(scope, asked),
-            charts: None,
             gaps: licenses::position_gaps,
+            ..Self::PLAIN
         },
         Self {
             name: "forecast",
@@ -174,7 +213,7 @@ impl Report {
             about: "The order list, plus what steady growth and expiring terms add. A trend needs four weeks of use.",
             table: |scope, asked, _| licenses::forecast(scope, asked),
             charts: Some(charts::forecast),
-            gaps: |_, _| Vec::new(),
+            ..Self::PLAIN
         },
         Self {
             name: "use-by-day",
@@ -184,6 +223,7 @@ impl Report {
             table: |scope, asked, _| licenses::use_by_day(scope, asked),
             charts: Some(charts::use_by_day),
             gaps: licenses::use_by_day_gaps,
+            ..Self::PLAIN
         },
         Self {
             name: "use-by-product",
@@ -191,17 +231,39 @@ impl Report {
             file_name: "use-by-product",
             about: "Which product types use each license now, and the license's peak usage in the last 90 days.",
             table: products::use_by_product,
-            charts: None,
-            gaps: |_, _| Vec::new(),
+            ..Self::PLAIN
         },
         Self {
             name: "seat-use",
             title: "Seat-hours and waiting",
             file_name: "seat-hours-and-waiting",
-            about: "How long each user and label held floating seats, and waited for them, in the last 90 days or the period that you choose (UTC).",
+            about: "How long each user, group, label or virtual account held floating seats, and waited for them, in the last 90 days or the period that you choose (UTC).",
             table: |scope, asked, _| seats::table(scope, asked),
-            charts: None,
             gaps: seats::gaps,
+            check: seats::check,
+            ..Self::PLAIN
+        },
+        Self {
+            name: seat_history::NAME,
+            title: "Seat history",
+            file_name: "seat-history",
+            about: "Who held floating seats, from when to when, and how each hold ended.",
+            table: |scope, asked, _| seat_history::table(scope, asked),
+            gaps: seat_history::gaps,
+            check: seat_history::check,
+            is_long: true,
+            ..Self::PLAIN
+        },
+        Self {
+            name: "use-by-hour",
+            title: "Usage by hour",
+            file_name: "use-by-hour",
+            about: "Peak usage of floating seats by hour of the week, in the last 90 days or the period that you choose.",
+            table: |scope, asked, _| use_by_hour::table(scope, asked),
+            gaps: use_by_hour::gaps,
+            weeks: use_by_hour::weeks,
+            check: seats::check_license,
+            ..Self::PLAIN
         },
         Self {
             name: "unmet-demand",
@@ -209,8 +271,7 @@ impl Report {
             file_name: "unmet-demand",
             about: "Who was denied a license or is waiting for one, since when, and why. Retries count once.",
             table: |scope, asked, _| demand::report(scope, asked),
-            charts: None,
-            gaps: |_, _| Vec::new(),
+            ..Self::PLAIN
         },
         Self {
             name: "pool-size",
@@ -218,8 +279,8 @@ impl Report {
             file_name: "pool-size",
             about: pool_size::ABOUT,
             table: |scope, asked, _| pool_size::report(scope, asked),
-            charts: None,
             gaps: pool_size::ignored_rules,
+            ..Self::PLAIN
         },
         Self {
             name: "ending-soon",
@@ -227,8 +288,7 @@ impl Report {
             file_name: "ending-soon",
             about: "Terms that expire in the next 90 days, or in the period that you choose. Days are in UTC.",
             table: |scope, asked, _| licenses::ending_soon(scope, asked),
-            charts: None,
-            gaps: |_, _| Vec::new(),
+            ..Self::PLAIN
         },
         Self {
             name: "products",
@@ -236,8 +296,7 @@ impl Report {
             file_name: "products-by-state",
             about: "Product instances by compliance and last contact.",
             table: products::by_state,
-            charts: None,
-            gaps: |_, _| Vec::new(),
+            ..Self::PLAIN
         },
         Self {
             name: "refusals",
@@ -245,8 +304,8 @@ impl Report {
             file_name: "refusals",
             about: "License requests from products that were denied.",
             table: |scope, asked, _| denials::as_events(scope, asked),
-            charts: None,
             gaps: |scope, asked| activity::gaps(scope, asked, "refusal"),
+            ..Self::PLAIN
         },
         Self {
             name: "changes",
@@ -254,8 +313,8 @@ impl Report {
             file_name: "changes-by-person",
             about: "Changes made by administrators and API clients.",
             table: |scope, asked, _| activity::table(scope, asked, activity::BY_PEOPLE),
-            charts: None,
             gaps: |scope, asked| activity::gaps(scope, asked, activity::BY_PEOPLE),
+            ..Self::PLAIN
         },
         Self {
             name: "denials",
@@ -263,8 +322,8 @@ impl Report {
             file_name: "denials",
             about: "Who was denied a license or had to wait, and why. Retries count once.",
             table: |scope, asked, _| denials::report(scope, asked),
-            charts: None,
             gaps: |scope, asked| activity::gaps(scope, asked, "refusal"),
+            ..Self::PLAIN
         },
     ];
 
@@ -282,12 +341,17 @@ impl Report {
     /// The text that goes with [`Self::csv`].
     #[must_use]
     pub fn text(&self, scope: &Scope<'_>) -> String {
-        [vec![self.about.to_owned()], (self.gaps)(scope, &Asked::all(Format::Csv))].concat().join(" ")
+        let mut sentences = vec![self.about.to_owned()];
+        sentences
+            .extend(self.is_long.then(|| format!("The file has at most the newest {} rows.", number(Self::MAX_ROWS))));
+        sentences.extend((self.gaps)(scope, &Asked::all(Format::Csv)));
+        sentences.join(" ")
     }
 
-    /// The whole report as a file.
+    /// The report as a file for a notification.
     #[must_use]
     pub fn csv(&self, scope: &Scope<'_>, lists: &Lists) -> String {
-        (self.table)(scope, &Asked::all(Format::Csv), lists).csv
+        let rows = if self.is_long { Self::MAX_ROWS } else { usize::MAX };
+        (self.table)(scope, &Asked::all(Format::Csv).first(rows), lists).csv
     }
 }

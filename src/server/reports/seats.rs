@@ -1,53 +1,139 @@
 //! The report about holding floating seats, and waiting for them.
 
+use super::history::Held;
 use super::licenses::{day, first_day};
-use super::{Scope, links};
-use license::{MAX_SEAT_SUMS, MAX_USAGE_DAYS, Millis, SeatUse};
+use super::{BadFilter, Scope, denials};
+use license::{HISTORY_DAYS, MAX_SEAT_SUMS, MAX_USAGE_DAYS, Millis, SeatUse};
 use std::collections::BTreeMap;
+use std::ops::{Range, RangeInclusive};
 use web::cell::{Cell, hundredths};
 use web::cells;
 use web::list::Asked;
-use web::table::{Table, column, numbers};
+use web::table::{Column, Table, column, numbers};
+
+/// What has a row of its own within a pool.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum SumBy {
+    UserAndLabel,
+    User,
+    Label,
+    Group,
+    VirtualAccount,
+}
+
+/// The values of the filter `by`, with their texts.
+const CHOICES: [(&str, &str, SumBy); 4] = [
+    ("user", "By user", SumBy::User),
+    ("group", "By group", SumBy::Group),
+    ("label", "By label", SumBy::Label),
+    ("virtual-account", "By virtual account", SumBy::VirtualAccount),
+];
+
+impl SumBy {
+    fn of(asked: &Asked) -> Self {
+        CHOICES.iter().find(|(name, ..)| *name == asked.filter("by")).map_or(Self::UserAndLabel, |(.., by)| *by)
+    }
+
+    const fn has_user(self) -> bool {
+        matches!(self, Self::UserAndLabel | Self::User)
+    }
+
+    const fn has_label(self) -> bool {
+        matches!(self, Self::UserAndLabel | Self::Label)
+    }
+}
+
+pub(crate) fn check(_: &Scope<'_>, asked: &Asked) -> Result<(), BadFilter> {
+    let by = asked.filter("by");
+    if by.is_empty() || CHOICES.iter().any(|(name, ..)| *name == by) {
+        return Ok(());
+    }
+    Err(BadFilter::new(
+        format!("seat-hours cannot be summed by `{by}`"),
+        "choose user, group, label or virtual-account",
+    ))
+}
 
 pub(crate) fn table(scope: &Scope<'_>, asked: &Asked) -> Table {
-    let columns = [
-        column("License"),
-        column("Virtual Account"),
-        column("User"),
-        column("Label"),
+    let (table, search) = match SumBy::of(asked) {
+        SumBy::Group => (by_group(scope, asked), "License or group"),
+        by => (by_names(scope, asked, by), "License, user or label"),
+    };
+    table
+        .search(search)
+        .empty("No floating seats were used.")
+        .choice("by", "By user and label", CHOICES.map(|(name, text, _)| (name, text)))
+        .period("From")
+}
+
+/// The chosen days, and the part of them that has passed.
+fn period(scope: &Scope<'_>, asked: &Asked) -> (RangeInclusive<u64>, Range<Millis>) {
+    let (first, last) = (first_day(scope, asked), day(scope, asked, "until"));
+    (first..=last, Millis(first * Millis::DAY)..Millis((last + 1) * Millis::DAY).min(scope.state.now()))
+}
+
+fn by_names(scope: &Scope<'_>, asked: &Asked, by: SumBy) -> Table {
+    const SUMS: [Column; 5] = [
         numbers("Seat-hours"),
         numbers("Waits"),
         numbers("Given up").detail(),
         numbers("Average wait (min)"),
         numbers("Longest (min)").detail(),
     ];
-    let (state, first, last) = (scope.state, first_day(scope, asked), day(scope, asked, "until"));
-    let period = &(Millis(first * Millis::DAY)..Millis((last + 1) * Millis::DAY).min(state.now()));
-    let vas: BTreeMap<_, _> = scope.vas.iter().map(|(_, va)| (va.id, *va)).collect();
-    let holders = state.seat_holders().filter_map(|(id, _)| state.instance(id));
-    let running = holders.flat_map(|holder| holder.leased().map(|seat| holder.unsummed(seat, period.clone())));
-    let stored = state.seat_use(first).take_while(|sum| sum.day <= last).cloned();
+    let mut columns = vec![column("License"), column("Virtual Account")];
+    columns.extend(by.has_user().then_some(column("User")));
+    columns.extend(by.has_label().then_some(column("Label")));
+    columns.extend(SUMS);
+
+    let state = scope.state;
+    let (days, period) = period(scope, asked);
+    let accounts: BTreeMap<_, _> = scope.places_with_history().map(|(account, va)| (va, account)).collect();
+    let pools = scope.floating_pools();
+    let running = pools.iter().flat_map(|pool| state.running_use(pool.va, pool.license, period.clone()));
+    let running = Vec::from_iter(running.map(|(_, sum)| sum));
+    let stored = state.seat_use(*days.start()).take_while(|sum| sum.day <= *days.end());
     let mut sums = BTreeMap::<_, SeatUse>::new();
-    for more in stored.chain(running).filter(|more| more.day <= last) {
-        sums.entry((more.license, more.va, more.names.clone())).or_default().add(&more);
+    for more in stored.chain(&running).filter(|more| more.day <= *days.end()) {
+        let user = by.has_user().then_some(more.names.0.as_str());
+        let label = by.has_label().then_some(more.names.1.as_str());
+        sums.entry((more.license, more.va, user, label)).or_default().add(more);
     }
-    let rows = sums.into_iter().filter_map(|((license, va, (user, label)), sum)| {
-        Some(cells![
-            links::license(state.license(license)?),
-            scope.va_link(vas.get(&va)?),
-            user,
-            label,
+    let rows = sums.into_iter().filter_map(|((license, va, user, label), sum)| {
+        let pool = Held::of(state, *accounts.get(&va)?, va, license)?;
+        let mut row = cells![pool.license_link(state), pool.va_link(scope)];
+        row.extend(user.into_iter().chain(label).map(Cell::from));
+        row.extend(cells![
             duration(sum.held, Millis::HOUR),
             sum.waits,
             sum.given_up,
             duration(sum.waited / sum.waits.max(1), Millis::MINUTE),
             duration(sum.longest_wait, Millis::MINUTE)
-        ])
+        ]);
+        Some(row)
     });
     Table::of(asked, &columns, rows)
-        .search("License, user or label")
-        .empty("No floating seats were used.")
-        .period("From")
+}
+
+/// A product in two groups counts in both. Waits are not recorded by group.
+fn by_group(scope: &Scope<'_>, asked: &Asked) -> Table {
+    let columns = [column("License"), column("Virtual Account"), column("Group"), numbers("Seat-hours")];
+    let state = scope.state;
+    let (days, period) = period(scope, asked);
+    let rows = scope.floating_pools().into_iter().flat_map(|pool| {
+        let stored = state.pool_days(pool.va, pool.license, days.clone()).flat_map(|day| day.by_group.clone());
+        let running = state
+            .running_use(pool.va, pool.license, period.clone())
+            .flat_map(|(holder, sum)| state.group_names(holder).into_iter().map(move |group| (group, sum.held)));
+        let mut sums = BTreeMap::<_, u64>::new();
+        for (group, held) in stored.chain(running).filter(|(_, held)| *held > 0) {
+            let sum = sums.entry(group).or_default();
+            *sum = sum.saturating_add(held);
+        }
+        sums.into_iter().map(move |(group, held)| {
+            cells![pool.license_link(state), pool.va_link(scope), group.as_str(), duration(held, Millis::HOUR)]
+        })
+    });
+    Table::of(asked, &columns, rows)
 }
 
 /// Milliseconds in a larger unit, with two decimals.
@@ -57,8 +143,46 @@ pub(crate) fn duration(ms: u64, unit: u64) -> Cell {
 
 pub(crate) fn gaps(scope: &Scope<'_>, asked: &Asked) -> Vec<String> {
     let state = scope.state;
-    let crowded = state.seat_use(0).next().filter(|_| state.seat_use(0).count() >= MAX_SEAT_SUMS);
-    let kept = crowded.map_or((state.now().0 / Millis::DAY).saturating_sub(MAX_USAGE_DAYS as u64), |sum| sum.day + 1);
+    let kept = match (SumBy::of(asked), state.seat_use(0).next()) {
+        (SumBy::Group, _) => state.today().saturating_sub(HISTORY_DAYS),
+        (_, Some(oldest)) if state.seat_use(0).count() >= MAX_SEAT_SUMS => oldest.day + 1,
+        _ => state.today().saturating_sub(MAX_USAGE_DAYS as u64),
+    };
     let text = || format!("Sums from before {} are no longer kept.", machine::date(Millis(kept * Millis::DAY)));
-    Vec::from_iter((first_day(scope, asked) < kept).then(text))
+    let mut gaps = Vec::from_iter((first_day(scope, asked) < kept).then(text));
+    if SumBy::of(asked) == SumBy::Group {
+        gaps.extend(days_without_groups(scope, asked));
+    }
+    gaps
+}
+
+/// The sums by user can be older than the first summary, as after an upgrade.
+fn days_without_groups(scope: &Scope<'_>, asked: &Asked) -> Option<String> {
+    let state = scope.state;
+    let (days, _) = period(scope, asked);
+    let first_summaries: BTreeMap<_, _> =
+        scope.floating_pools().iter().map(|pool| ((pool.va, pool.license), pool.first_summary(state))).collect();
+    let lacks_summary = |sum: &&SeatUse| {
+        first_summaries.get(&(sum.va, sum.license)).is_some_and(|first| first.is_none_or(|first| sum.day < first))
+    };
+    let sums = state.seat_use(*days.start()).take_while(|sum| sum.day <= *days.end());
+    let last = sums.filter(lacks_summary).last()?;
+    Some(format!("Seat-hours by group are missing up to {}.", Millis(last.day * Millis::DAY).day()))
+}
+
+/// The tags and names for the filter `license` of a report about floating seats.
+pub(crate) fn license_choices<'a>(scope: &Scope<'a>) -> BTreeMap<&'a str, &'a str> {
+    let name = |pool: &Held<'a>| if pool.name.is_empty() { pool.tag } else { pool.name };
+    scope.floating_pools().iter().map(|pool| (pool.tag, name(pool))).collect()
+}
+
+pub(crate) fn check_license(scope: &Scope<'_>, asked: &Asked) -> Result<(), BadFilter> {
+    let wanted = asked.filter("license");
+    // A denial links to its license even if its virtual account never had any.
+    let was_denied = || denials::all(scope).any(|(_, record)| record.license.is_some() && record.tag == wanted);
+    if wanted.is_empty() || scope.floating_pools().iter().any(|pool| pool.matches_license(wanted)) || was_denied() {
+        return Ok(());
+    }
+    let message = format!("there is no floating license `{wanted}` here");
+    Err(BadFilter::new(message, "use the tag or the name of a license with floating seats"))
 }

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use std::process::Command;
 use std::time::Duration;
 use testkit::demo::{Lab, PRIMARY, until};
-use testkit::driver::{Browser, Driver};
+use testkit::driver::{Browser, Driver, View, pictures};
 use testkit::pages::faults_here;
 use testkit::ports::port;
 
@@ -131,6 +131,14 @@ fn a_hard_limit_cuts_products_off(site: &Site<'_>) {
     let renewals: Value = serde_json::from_str(&site.lab.central(&["renewals", "-o", "json"])).unwrap();
     assert_eq!(["unmet", "toBuy"].map(|field| sum(renewals["unmet"].clone(), field)), [99, 99]);
 
+    assert_eq!(site.json("vendor set id:0 --share-demand false")["sharesDemand"], false);
+    // A synchronization that a denial has already started still carries the demand.
+    until("central to forget the demand", || {
+        site.json("sync now");
+        let renewals: Value = serde_json::from_str(&site.lab.central(&["renewals", "-o", "json"])).unwrap();
+        renewals["unmet"] == json!([])
+    });
+
     site.sell("--license ENHANCED --quantity 47");
     site.json("sync now");
     site.says("agent renew --dir products/calls-1", 0, "Enhanced User");
@@ -224,7 +232,7 @@ fn users_see_the_queue(site: &Site<'_>) {
     assert_eq!(seen(), json!([0, 2, "ann", 1, "bob"]));
     site.says("agent seats --dir products/calls-1", 0, "bob");
     assert_eq!(site.metric("licraft_queue_length", "CONSOLE"), 1.0);
-    site.check(&site.license_page("CONSOLE"), "license-demand", "Buy 2: 4 seats would have served");
+    site.check(&site.license_page("CONSOLE"), "license-demand", "Too early to tell");
     site.json(&format!("token revoke {} --yes", made["id"]));
     site.says(&query, 1, "revoked");
     site.json("virtual-account create Other");
@@ -233,6 +241,48 @@ fn users_see_the_queue(site: &Site<'_>) {
         site.json(&format!("agent seats --connection {}", other["connection"].as_str().unwrap()))["pools"],
         json!([])
     );
+}
+
+/// Joe was denied a seat of MESH, which Bob holds.
+fn a_denial_leads_to_the_holders(site: &Site<'_>) {
+    let browser = &site.browser;
+    for view in [390, 1_440].map(|width| View { width, dark: false }) {
+        browser.view(view);
+        browser.open(&site.lab.vip("/"));
+        browser.clicks.set(0);
+        browser.click("#find");
+        browser.fill("#find", "joe\n");
+        browser.until_at("/search?q=joe");
+        browser.click("tbody a[href^='/reports/denials']");
+        browser.until_at("/reports/denials?q=joe");
+        browser.press("Seat holders");
+        browser.until_says("Who held floating seats");
+        browser.until_says("(1 Record)");
+        assert_eq!(browser.run("return document.querySelector('tbody th').innerText"), "bob");
+        assert_eq!(browser.clicks.get(), 3);
+        browser.picture(&pictures().join(format!("task-holders-{view}.png")));
+    }
+    site.check_here("seat-holders", "bob");
+    site.check("/reports/use-by-hour?license=MESH", "use-by-hour-filled", "Busiest hour: ");
+}
+
+/// Bob holds a seat of MESH, and the chief has finished a job since the denial.
+fn scripts_read_the_seat_history(site: &Site<'_>, denied_at: &str) {
+    let history = "report show seat-history --license MESH";
+    let column =
+        |rows: &Value, name: &str| Vec::from_iter(rows.as_array().unwrap().iter().map(|row| row[name].clone()));
+    assert_eq!(column(&site.json(&format!("{history} --at {denied_at}")), "user"), ["bob"]);
+    assert_eq!(column(&site.json(history), "ending"), ["running", "released"]);
+    assert_eq!(column(&site.json(&format!("{history} --max-rows 1")), "user"), ["bob"]);
+    let archived = site.json(&format!("{history} --after 0"));
+    assert_eq!(column(&archived, "user"), ["chief"]);
+    assert_eq!(site.json(&format!("{history} --after {}", archived[0]["cursor"])), json!([]));
+    let table = site.rest("GET", "reports/seat-history?license=MESH&after=0&maxRows=5", &Value::Null);
+    assert_eq!(table["rows"][0]["values"][11], archived[0]["cursor"].to_string());
+    assert_eq!(site.json("report show seat-use --by virtual-account --search mesh").as_array().unwrap().len(), 1);
+    site.says(&format!("{history} --at yesterday"), 1, "is not a time");
+    site.says(&format!("{history} --max-rows 0"), 1, "must be 1 to 10,000");
+    site.says("report show order-list --after 0", 1, "has no filter");
 }
 
 fn parallel_jobs_count_separately_and_learn_their_limits(site: &Site<'_>) {
@@ -247,7 +297,7 @@ fn parallel_jobs_count_separately_and_learn_their_limits(site: &Site<'_>) {
     site.json("seat reserve MESH --user chief 1");
     assert_eq!(site.metric("licraft_licenses_reserved", "MESH"), 1.0);
     (0..3).for_each(|_| site.says(&job("--user joe -- true"), 75, "Rule: reserve 1 for user chief."));
-    site.says("license show MESH", 0, "Buy nothing, and check the rules");
+    site.says("license show MESH", 0, "Too early to tell, but check the rules");
     let line = job("--user joe -- true").replace("joe", "ann");
     let batch = [(); 4].map(|()| site.lab.command(PRIMARY, &Vec::from_iter(line.split(' '))).spawn().unwrap());
     assert_eq!(batch.map(|mut job| job.wait().unwrap().code()), [Some(75); 4]);
@@ -255,6 +305,9 @@ fn parallel_jobs_count_separately_and_learn_their_limits(site: &Site<'_>) {
     let attempts = Vec::from_iter(rows.as_array().unwrap().iter().map(|row| &row["deniedAttempts"]));
     assert_eq!(attempts, [1, 1, 1, 1, 3]);
     assert!(rows[0]["address"].as_str().unwrap().starts_with("127."), "{rows}");
+    a_denial_leads_to_the_holders(site);
+    site.says(&job("--user chief -- true"), 0, "");
+    scripts_read_the_seat_history(site, rows[0]["time"].as_str().unwrap());
     site.json("seat cap MESH bob 1");
     site.says(
         &job("--user bob --wait 2 -- true"),

@@ -12,7 +12,9 @@ mod inputs;
 mod licensing;
 mod live;
 mod navigation;
+mod privacy;
 mod rules;
+mod seat_history;
 mod security;
 mod support;
 mod two_factor;
@@ -52,7 +54,7 @@ const PASSWORD: &str = "four unrelated words";
 const NOW: Millis = Millis(1_795_400_000_000);
 /// A text that products and users can put into the fields on the pages.
 const HOSTILE: &str = "<script>alert(1)</script>\"'><img src=x onerror=alert(2)>";
-const PAGES: [&str; 50] = [
+const PAGES: [&str; 53] = [
     "/",
     "/high-availability",
     "/high-availability/log",
@@ -74,6 +76,7 @@ const PAGES: [&str; 50] = [
     "/event-log",
     "/activity",
     "/preferences",
+    "/privacy",
     "/administration",
     "/synchronization",
     "/network",
@@ -93,6 +96,8 @@ const PAGES: [&str; 50] = [
     "/reports/use-by-day",
     "/reports/use-by-product",
     "/reports/seat-use",
+    "/reports/seat-history",
+    "/reports/use-by-hour",
     "/reports/ending-soon",
     "/reports/products",
     "/reports/denials",

@@ -10,6 +10,7 @@ use proto::admin::*;
 use reports::{Report, Scope, demand};
 use tonic::Request;
 use web::list::{Asked, Format, href};
+use web::view::number;
 
 impl proto::calls::Analytics for Service {
     async fn unmet_demand(&self, request: Request<ListSeatsRequest>) -> Result<ListDemandsReply, AdminError> {
@@ -67,8 +68,23 @@ fn demands(view: View<'_>, mut request: ListSeatsRequest) -> Result<ListDemandsR
     Ok(ListDemandsReply { demands, total })
 }
 
+/// How many rows the response has at most.
+fn max_rows(report: &Report, request: &ShowReportRequest) -> Result<usize, AdminError> {
+    // A line of CSV needs a fraction of the memory of a row of cells.
+    let is_export = request.csv && request.after.is_none();
+    match request.max_rows.map(usize::try_from) {
+        Some(Ok(rows @ 1..=Report::MAX_ROWS)) => Ok(rows),
+        Some(_) => {
+            let message = format!("the number of rows must be 1 to {}", number(Report::MAX_ROWS));
+            Err(AdminError::new(Kind::Invalid, message))
+        }
+        None if report.is_long && !is_export => Ok(Report::MAX_ROWS),
+        None => Ok(usize::MAX),
+    }
+}
+
 fn report(view: View<'_>, request: &ShowReportRequest, lists: &Lists) -> Result<ReportTable, AdminError> {
-    let ShowReportRequest { account, virtual_account, report: name, search, from, until, seats, csv } = request;
+    let ShowReportRequest { account, virtual_account, report: name, search, from, until, csv, .. } = request;
     let invalid = |message: String| AdminError::new(Kind::Invalid, message);
     let place = match virtual_account.as_str() {
         "" => view.account_or_server(account)?.map(|account| account.id.0),
@@ -84,19 +100,35 @@ fn report(view: View<'_>, request: &ShowReportRequest, lists: &Lists) -> Result<
     if !until.is_empty() && machine::parse_date(from) > machine::parse_date(until) {
         return Err(invalid("the period ends before it begins".into()).hint("swap the two days"));
     }
-    let seats = seats.map(|seats| seats.to_string()).unwrap_or_default();
-    let filters = [("from", from.as_str()), ("until", until), ("seats", &seats)];
+    let [seats, after] = [request.seats, request.after].map(|number| number.map(|n| n.to_string()).unwrap_or_default());
+    let filters = [
+        ("from", from.as_str()),
+        ("until", until),
+        ("seats", &seats),
+        ("license", &request.license),
+        ("by", &request.by),
+        ("at", &request.at),
+        ("after", &after),
+    ];
     let uri = href("/", filters.into_iter().chain([("q", search.as_str())])).parse();
     let uri = uri.map_err(|_| invalid("the search text is too long".into()))?;
-    let asked = Asked::all_at(if *csv { Format::Csv } else { Format::Page }, &uri);
+    let max_rows = max_rows(&report, request)?;
+    let asked = Asked::all_at(if *csv { Format::Csv } else { Format::Page }, &uri).first(max_rows);
     let scope = Scope::new(view.state, view.caller.rights.clone(), place);
+    (report.check)(&scope, &asked).map_err(|bad| invalid(bad.message).hint(bad.hint))?;
     let table = (report.table)(&scope, &asked, lists);
-    if let Some((filter, _)) = filters.iter().find(|(filter, value)| !value.is_empty() && !table.has_input(filter)) {
+    if let Some((filter, _)) = filters.iter().find(|(filter, value)| !value.is_empty() && !table.has_filter(filter)) {
         return Err(invalid(format!("the report `{name}` has no filter `{filter}`")).hint("leave it out"));
+    }
+    let mut gaps = (report.gaps)(&scope, &asked);
+    // A caller that has set a cursor or a limit expects further rows.
+    if table.total() > max_rows && request.after.is_none() && request.max_rows.is_none() {
+        let (shown, total) = (number(max_rows), number(table.total()));
+        gaps.push(format!("These are the newest {shown} of {total} rows. Use a filter, CSV or a cursor for the rest."));
     }
     Ok(ReportTable {
         title: report.title.to_owned(),
-        gaps: (report.gaps)(&scope, &asked),
+        gaps,
         columns: table.titles().map(|(title, numeric)| ReportColumn { title: title.to_owned(), numeric }).collect(),
         rows: table.texts().map(|values| ReportRow { values }).collect(),
         csv: if *csv { table.csv } else { String::new() },

@@ -3,12 +3,16 @@
 use super::activity::with_gaps;
 use super::charts::Figures;
 use crate::App;
+use crate::act::Entered;
 use crate::view::{Viewer, frame, see_other, server_failed};
+use askama::Template;
+use askama::filters::HtmlSafe;
 use axum::extract::{Path, State as Of};
 use axum::response::Response;
 use axum::{Extension, Router};
-use license::{Action, Place};
-use reports::Report;
+use license::{Action, HOURS, Place};
+use net::{AdminError, Kind};
+use reports::{Report, Week};
 use std::sync::Arc;
 use web::cell::link;
 use web::cells;
@@ -48,15 +52,60 @@ async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>, Path(
     let page = blocking(move || {
         let state = app.state();
         let (scope, asked) = (viewer.scope(&state), viewer.asked());
+        if let Err(bad) = (report.check)(&scope, &asked) {
+            // A page with the filters and without rows, even if a file was requested.
+            let mut asked = asked.first(1);
+            asked.format = Format::Page;
+            let table = (report.table)(&scope, &asked, app.context.service.lists()).still().without_rows();
+            let error = AdminError::new(Kind::Invalid, bad.message).hint(bad.hint);
+            return frame(&state, &viewer, HREF, report.title)
+                .entered(Entered { error: Some(error), ..Entered::default() })
+                .table(viewer.with_places(&state, table))
+                .page();
+        }
         let lead = with_gaps(report.about, (report.gaps)(&scope, &asked));
         let table = (report.table)(&scope, &asked, app.context.service.lists()).still();
         let charts = report.charts.filter(|_| asked.format != Format::Csv);
         let figures = charts.and_then(|charts| Figures::of(charts(&scope, &asked)));
+        let weeks = if asked.format == Format::Csv { None } else { Weeks::of((report.weeks)(&scope, &asked)) };
         frame(&state, &viewer, HREF, asked.title_or_file_name(report.title, report.file_name))
             .lead(lead)
             .part(figures)
+            .part(weeks)
             .table(viewer.with_places(&state, table))
             .page()
     });
     page.await.unwrap_or_else(|error| server_failed(&error))
+}
+
+/// The heat maps of use by hour of the week.
+#[derive(Template)]
+#[template(path = "weeks.html")]
+struct Weeks {
+    /// Each with one SVG path for each level of use.
+    charts: Vec<(Week, Vec<String>)>,
+    total: usize,
+}
+
+impl HtmlSafe for Weeks {}
+
+impl Weeks {
+    /// More charts would push the table out of sight.
+    const SHOWN: usize = 6;
+    /// The shades from the lowest use to the busiest hour. Level 0 is no use.
+    const LEVELS: usize = 4;
+
+    fn of(weeks: Vec<Week>) -> Option<Self> {
+        let total = weeks.len();
+        let chart = |week: Week| {
+            let busiest = week.averages.iter().copied().max().unwrap_or(0).max(1);
+            let mut paths = vec![String::new(); Self::LEVELS + 1];
+            for (hour, average) in week.averages.iter().enumerate() {
+                let level = (average * Self::LEVELS as u64).div_ceil(busiest) as usize;
+                paths[level] += &format!("M{} {}h.9v.9h-.9z", hour % HOURS, hour / HOURS);
+            }
+            (week, paths)
+        };
+        (total > 0).then(|| Self { charts: weeks.into_iter().take(Self::SHOWN).map(chart).collect(), total })
+    }
 }

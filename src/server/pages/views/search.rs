@@ -71,7 +71,8 @@ fn denied(state: &license::State, viewer: &Viewer) -> (Vec<(Cell, Cell)>, usize)
     let mut found = denials::all(&viewer.everything(state)).filter(|(_, record)| denials::is_by(record, &search));
     let rows = found.by_ref().take(SHOWN).map(|(_, record)| {
         let name = link(denials::who(record), href("/reports/denials", [("q", text.as_str())]));
-        (name, prose(&denials::why(state, record)).below(denials::license(state, record).and(Time(record.at))))
+        let details = denials::license(state, record).and(Time(record.at)).and(denials::holders_link(state, record));
+        (name, prose(&denials::why(state, record)).below(details))
     });
     (rows.collect(), found.count())
 }

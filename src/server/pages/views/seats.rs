@@ -17,6 +17,7 @@ use reports::Scope;
 use std::sync::Arc;
 use web::cell::{Cell, link};
 use web::cells;
+use web::list::href;
 use web::routing::{get, post};
 use web::table::{Column, Row, Table, Verb, column, numbers};
 
@@ -70,6 +71,7 @@ async fn page_of(app: &App, viewer: Viewer, entered: Entered) -> Answer {
     let title = asked.title_or_file_name("Seats and Queue", "seats");
     let shell = frame(&state, &viewer, HREF, title).entered(entered).table(viewer.with_places(&state, table));
     Ok(shell
+        .verbs([Verb::link("Seat history", href("/reports/seat-history", [("va", asked.filter("va"))]))])
         .heading("Queue")
         .table(queue(&scope, &waiting.waiters, may))
         .part(more(waiting.total))

@@ -1,0 +1,158 @@
+//! The report of who held which floating seats, and when.
+
+use super::history::Held;
+use super::seats::duration;
+use super::{BadFilter, Scope};
+use license::{Hold, Millis};
+use proto::folded;
+use std::cmp::Reverse;
+use web::cell::Cell;
+use web::cells;
+use web::list::Asked;
+use web::preferences;
+use web::table::{Column, Table, column, numbers};
+use web::view::{Time, minute};
+
+pub(crate) const NAME: &str = "seat-history";
+
+const COLUMNS: &[Column] = &[
+    column("User"),
+    column("Host"),
+    column("Label").minor(),
+    column("License"),
+    column("Virtual Account").minor(),
+    numbers("Count"),
+    column("Start"),
+    column("End"),
+    numbers("Wait (min)").detail(),
+    column("Borrowed").minor(),
+    column("Ending").detail(),
+    numbers("Cursor").optional(),
+];
+
+/// The filters that only this report has.
+struct Filters {
+    /// Only the holds that lasted at this moment.
+    at: Option<Millis>,
+    /// Only the finished holds with a higher number.
+    after: Option<u64>,
+}
+
+impl Filters {
+    /// [`check`] reports the values that this cannot read.
+    fn of(asked: &Asked) -> Self {
+        Self { at: preferences::moment(asked.filter("at")), after: asked.filter("after").parse().ok() }
+    }
+}
+
+pub(crate) fn check(scope: &Scope<'_>, asked: &Asked) -> Result<(), BadFilter> {
+    let Filters { at, after } = Filters::of(asked);
+    if at.is_none() && !asked.filter("at").is_empty() {
+        let message = format!("`{}` is not a time", asked.filter("at"));
+        return Err(BadFilter::new(message, "write it like 2030-01-31 14:30, or 2030-01-31T14:30:00Z"));
+    }
+    if after.is_none() && !asked.filter("after").is_empty() {
+        let message = format!("`{}` is not a cursor", asked.filter("after"));
+        return Err(BadFilter::new(message, "use the cursor of the last row that you have, or 0 to start"));
+    }
+    if at.is_some() && after.is_some() {
+        return Err(BadFilter::new("a time and a cursor cannot be combined".into(), "leave one of them out"));
+    }
+    super::seats::check_license(scope, asked)
+}
+
+/// The pools of the chosen license. For one moment also those that substitution connects with it, because their
+/// holders compete for the same seats.
+fn pools<'a>(scope: &Scope<'a>, asked: &Asked) -> Vec<Held<'a>> {
+    let (state, wanted) = (scope.state, asked.filter("license"));
+    let is_one_moment = !asked.filter("at").is_empty();
+    let is_connected = |pool: &Held<'_>| {
+        let mut connected = state.connected(pool.license).iter().filter_map(|id| state.license(*id));
+        connected.any(|license| license.tag == wanted || license.name == wanted)
+    };
+    let mut pools = scope.floating_pools();
+    pools.retain(|pool| pool.matches_license(wanted) || is_one_moment && is_connected(pool));
+    pools
+}
+
+pub(crate) fn table(scope: &Scope<'_>, asked: &Asked) -> Table {
+    let (state, pools) = (scope.state, pools(scope, asked));
+    let Filters { at, after } = Filters::of(asked);
+    let period = asked.period();
+    let search = folded(&asked.search);
+    let is_wanted = |hold: &Hold| {
+        // The state time of an idle server lags behind the clock.
+        let end = if hold.ending.is_some() { hold.end } else { Millis(u64::MAX) };
+        let is_found = || [&hold.user, &hold.host, &hold.label].iter().any(|text| folded(text).contains(&search));
+        // A running hold has the number 0, so it follows no cursor.
+        after.is_none_or(|after| hold.number > after)
+            // Both ends count, because a denial and a release can share a millisecond.
+            && at.is_none_or(|at| (hold.start..=end).contains(&at))
+            && hold.start < period.end
+            && period.start <= hold.end
+            && (search.is_empty() || is_found())
+    };
+    let running =
+        pools.iter().flat_map(|pool| state.running_holds(pool.va, pool.license).map(move |hold| (pool, hold)));
+    let running = Vec::from_iter(running);
+    let finished =
+        pools.iter().flat_map(|pool| state.finished_holds(pool.va, pool.license).map(move |hold| (pool, hold)));
+    let all = running.iter().map(|(pool, hold)| (*pool, hold)).chain(finished);
+    let mut holds = Vec::from_iter(all.filter(|(_, hold)| is_wanted(hold)));
+    match after {
+        Some(_) => holds.sort_by_key(|(_, hold)| hold.number),
+        None => holds.sort_by_key(|(_, hold)| Reverse((hold.ending.is_none(), hold.number, hold.start))),
+    }
+    let table = Table::found(asked, COLUMNS, holds, |(pool, hold)| row(scope, pool, hold).into())
+        .search("User, host or label")
+        .empty("No floating seats were used.")
+        .choice("license", "All licenses", super::seats::license_choices(scope))
+        .period("From")
+        .input("at", "Held at", "text");
+    // The cursor is for scripts, so the page shows it only while it is in force.
+    if after.is_some() { table.input("after", "After cursor", "text") } else { table }
+}
+
+fn row(scope: &Scope<'_>, pool: &Held<'_>, hold: &Hold) -> Vec<Cell> {
+    let is_finished = hold.ending.is_some();
+    cells![
+        hold.user.as_str(),
+        hold.host.as_str(),
+        hold.label.as_str(),
+        pool.license_link(scope.state),
+        pool.va_link(scope),
+        hold.count,
+        Time(hold.start),
+        is_finished.then_some(Time(hold.end)),
+        duration(hold.waited, Millis::MINUTE),
+        if hold.is_borrowed { "yes" } else { "no" },
+        hold.ending.map_or("running", |ending| ending.as_str()),
+        is_finished.then(|| hold.number.to_string())
+    ]
+}
+
+pub(crate) fn gaps(scope: &Scope<'_>, asked: &Asked) -> Vec<String> {
+    let (state, pools) = (scope.state, pools(scope, asked));
+    let Filters { at, after } = Filters::of(asked);
+    let holds = |pool: &Held<'_>| state.finished_holds(pool.va, pool.license);
+    // Numbers follow the ends, so no hold after the cursor has ended before this time.
+    let cursor_time = after.and_then(|after| {
+        let last_known = pools.iter().filter_map(|pool| holds(pool).rfind(|hold| hold.number <= after));
+        last_known.map(|hold| hold.end).max()
+    });
+    let since = asked.period().start.max(at.or(cursor_time).unwrap_or(Millis(0)));
+    // A pool loses its oldest holds first.
+    let is_complete =
+        |pool: &Held<'_>| holds(pool).next().zip(after).is_some_and(|(first, after)| first.number <= after);
+    let incomplete = pools.iter().filter(|pool| !is_complete(pool));
+    let missing = incomplete.filter_map(|pool| state.holds_missing_until(pool.va, pool.license));
+    if let Some(until) = missing.filter(|until| since <= *until).max() {
+        return vec![format!("Holds that ended up to {} may be missing. The server has deleted them.", minute(until))];
+    }
+    // A denial can be older than the upgrade with which the history began.
+    let first_days = pools.iter().filter_map(|pool| pool.first_summary(state));
+    match at.zip(first_days.min().map(|day| Millis(day * Millis::DAY))) {
+        Some((at, start)) if at < start => vec![format!("No holds are recorded before {}.", start.day())],
+        _ => Vec::new(),
+    }
+}
