@@ -10,7 +10,7 @@ const GROUPS: [(&str, &str); 9] = [
     ("Manage accounts", "vendor, account, virtual-account, sync"),
     ("Operate a cluster", "ha, node, backup, settings, cert, clock"),
     ("Monitor", "alert, notification, event, check, health, doctor"),
-    ("Control access", "user, api-client, admin-identity, audit"),
+    ("Control access", "user, api-client, admin-identity, audit, privacy"),
     ("Sell licenses", "central"),
     ("Other", "completion, version, help"),
 ];

@@ -40,6 +40,7 @@ mod notice;
 mod output;
 mod password;
 mod place;
+mod privacy;
 mod report;
 mod report_table;
 mod rule_file;
@@ -121,6 +122,7 @@ enum Command {
     ApiClient(api_client::Args),
     AdminIdentity(admin_identity::Args),
     Audit(audit::Args),
+    Privacy(privacy::Args),
     Clock(clock::Args),
     Backup(backup::Args),
     Doctor(doctor::Args),
@@ -281,6 +283,7 @@ fn dispatch(cli: Cli) -> Result<ExitCode, CliError> {
         Command::ApiClient(args) => Box::pin(api_client::run(args, &context)),
         Command::AdminIdentity(args) => Box::pin(admin_identity::run(args, &context)),
         Command::Audit(args) => Box::pin(audit::run(args, &context)),
+        Command::Privacy(args) => Box::pin(privacy::run(args, &context)),
         Command::Clock(args) => Box::pin(clock::run(args, &context)),
         Command::Backup(args) => Box::pin(backup::run(args, &context)),
     };

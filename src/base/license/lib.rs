@@ -57,6 +57,7 @@ mod requests;
 mod metering;
 mod synchronization;
 
+mod privacy;
 mod rotation;
 
 mod dispatch;
@@ -97,8 +98,9 @@ pub use certificates::{
 };
 pub use command::{Command, Request, RequestId, RequestRecord, Stamp};
 pub use demand::{
-    DemandBlock, DemandEntry, DemandKind, DemandTotals, DenialOutcome, DenialReason, DenialRecord,
-    MAX_DENIALS_PER_POOL, PARALLEL_STARTS, Requester, Requirement, UnmetDemand, workload,
+    DayNeed, DemandBlock, DemandEntry, DemandKind, DemandTotals, DenialOutcome, DenialReason, DenialRecord, HOURS, Hold,
+    HoldEnding, HoldNote, LastHold, MAX_DENIALS_PER_POOL, MAX_NEEDS, Need, NeedInputs, PARALLEL_STARTS, PoolDay, Requester,
+    Requirement, SERVED_WITHIN, UnmetDemand, workload,
 };
 pub use dispatch::{MAX_REQUESTS, REQUEST_MEMORY};
 pub use history::{
@@ -117,6 +119,7 @@ pub use pools::{
 pub use previews::{
     AffectedProduct, Allowance, EntitlementChange, Explanation, Finding, Hindrance, Inquiry, RulePreview,
 };
+pub use privacy::{ERASED_PER_COMMAND, NAME_RETENTION_DAYS, NameSweep, PastKey, PastTable, Trace, UserTraces};
 pub use products::{
     CONTACT_GRACE, Chain, Device, Duplicate, Holder, ID_CERTIFICATE_EXPIRING, IdCertificate, Instance, InstanceChange,
     LAPSE_GRACE, LAPSES_PER_APPLY, LastAnswer, LastRequest, Link, MAX_CLAIMS, MAX_DEVICES, MAX_FORKS, MAX_INSTANCES,

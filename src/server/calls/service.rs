@@ -36,6 +36,7 @@ use proto::admin::instances_server::InstancesServer;
 use proto::admin::license_summaries_server::LicenseSummariesServer;
 use proto::admin::licenses_server::LicensesServer;
 use proto::admin::notices_server::NoticesServer;
+use proto::admin::privacy_server::PrivacyServer;
 use proto::admin::reports_server::ReportsServer;
 use proto::admin::rules_server::RulesServer;
 use proto::admin::seat_rules_server::SeatRulesServer;
@@ -171,6 +172,7 @@ impl Service {
             .add_service(AdminIdentitiesServer::new(self.clone()))
             .add_service(NoticesServer::new(self.clone()))
             .add_service(AuditServer::new(self.clone()))
+            .add_service(PrivacyServer::new(self.clone()))
             .add_service(ClockServer::new(self.clone()))
             .add_service(DoctorServer::new(self.clone()))
             .add_service(HealthServer::new(self.clone()))

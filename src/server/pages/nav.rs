@@ -56,6 +56,7 @@ const ENTRIES: &[Entry] = &[
     administration("/backups", "Backups", "download", Action::ManageCluster),
     administration("/network", "Network", "", Action::Look),
     administration("/settings", "Settings", "sliders", Action::ManageSettings),
+    administration("/privacy", "Privacy", "", Action::ManageSettings),
     administration("/setup", "First steps", "", Action::ManageCluster),
     Entry { server: false, ..administration("/api-toolkit", "API Toolkit", "code", Action::ManageApiClients) },
     administration("/support", "Support Center", "", Action::Look),
@@ -85,6 +86,7 @@ const TABS: &[&[(&str, &str)]] = &[
         ("/notices", "Notifications"),
         ("/notices/log", "Delivery Log"),
         ("/backups", "Backups"),
+        ("/privacy", "Privacy"),
         ("/api-toolkit", "API Toolkit"),
     ],
 ];

@@ -5,6 +5,7 @@ pub mod fake;
 mod monitoring;
 mod offline;
 mod online;
+mod privacy;
 mod process;
 mod remote;
 mod status_json;

@@ -1,6 +1,7 @@
 //! Tests the REST API: tokens, the incumbent's formats, permissions, and the API description with a schema fuzzer.
 
 mod passwords;
+mod privacy;
 mod registration_tokens;
 mod standards;
 

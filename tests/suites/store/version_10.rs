@@ -7,7 +7,7 @@ use fixtures::rig::{complete, entitlement, perpetual};
 use license::*;
 
 pub fn requests() -> Vec<Requests> {
-    let mut all = vec![bridged(10).0, super::version_9::shortages(10).0, ended()];
+    let mut all = vec![bridged(10).0, super::version_9::shortages(10).0, ended(), private()];
     all.extend(super::version_10_restore::requests());
     all
 }
@@ -49,6 +49,35 @@ fn ended() -> Requests {
     server.run_at(end, Command::PassTime);
     let license = server.state.license_by_tag(account, "ENDING").unwrap().id;
     assert_eq!(server.state.pool_alerts(default_va, license)[0].key.kind, AlertKind::LicensesSuspended);
+    server.requests
+}
+
+/// The choice to share demand, the erasure of a user, and then of all old names.
+fn private() -> Requests {
+    let mut server = Server::after(pinned(9).pop().unwrap());
+    server.run(Command::UseDataVersion { version: 10 });
+    let settings = Settings { vendor_root: "root of the first vendor".into(), ..server.state.settings().clone() };
+    server.run(Command::SetSettings { settings });
+    for (vendor, is_shared) in [(VendorId::FIRST, false), (VendorId::FIRST, true), (VendorId(999_999), true)] {
+        server.run(Command::ShareDemand { vendor, is_shared });
+    }
+
+    let holders = server.state.seat_use(0).map(|sum| sum.names.0.clone());
+    let denied = server.state.denials().map(|record| record.requester.user.to_string());
+    let user = holders.chain(denied).find(|user| !user.is_empty()).unwrap();
+    let traces = server.state.user_traces(&user).unwrap();
+    for (number, records) in traces.records.chunks(ERASED_PER_COMMAND).enumerate() {
+        let command = Command::EraseUser { user: user.clone(), records: records.to_vec(), is_continued: number > 0 };
+        assert_eq!(server.run(command), Outcome::Done);
+    }
+
+    let mut settings = server.state.settings().clone();
+    settings.named.insert(Settings::NAME_RETENTION.into(), "1".into());
+    assert_eq!(server.run(Command::SetSettings { settings }), Outcome::Done);
+    for _ in 0..2 {
+        server.run_at(server.state.now().plus(3 * Millis::DAY), Command::PassTime);
+    }
+    assert!(server.state.record(&RecordKey::NameSweep).is_some());
     server.requests
 }
 

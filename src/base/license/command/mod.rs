@@ -10,8 +10,10 @@ use crate::alerts::{Alert, AlertKey, DeliveryAttempt, Receiver, Sent};
 use crate::allocation::{MemberKind, RuleChanges, RuleKind, RuleTarget, SeatRule};
 use crate::basics::{AccountId, Digest32, GroupId, InstanceId, LicenseId, Millis, TokenId, VendorId, VirtualAccountId};
 use crate::certificates::{BrowserCertificate, ClusterCa, ServerKey, ServerNames, SignedCertificate};
+use crate::demand::DayNeed;
 use crate::history::{Access, NewEvent};
 use crate::metering::Report;
+use crate::privacy::PastKey;
 use crate::products::{Device, IdCertificate, Sender, Udi};
 use crate::requests::InstanceAction;
 use crate::rotation::Resealed;
@@ -634,6 +636,23 @@ pub enum Command {
     WithLostSyncs {
         after: u64,
         command: Box<Command>,
+    },
+    /// Stores the need of days in their summaries. The leader calculates it with [`crate::State::new_needs`].
+    NoteNeeds {
+        needs: Vec<DayNeed>,
+    },
+    /// Whether synchronizations tell a vendor about denials, waits and the purchase advice.
+    ShareDemand {
+        vendor: VendorId,
+        is_shared: bool,
+    },
+    /// Erases a product user from past records. The leader finds them with [`crate::State::user_traces`].
+    EraseUser {
+        user: String,
+        /// At most [`crate::ERASED_PER_COMMAND`].
+        records: Vec<PastKey>,
+        /// An earlier command has begun this erasure, and has left its event and audit entry.
+        is_continued: bool,
     },
     #[cfg(feature = "next")]
     NoteUser {

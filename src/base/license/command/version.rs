@@ -20,6 +20,8 @@ impl Command {
         match self {
             #[cfg(feature = "next")]
             Self::NoteUser { .. } => 11,
+            Self::NoteNeeds { .. } | Self::ShareDemand { .. } | Self::EraseUser { .. } => 10,
+            Self::SetSettings { settings } if settings.named.contains_key(Settings::NAME_RETENTION) => 10,
             Self::WithTermEnds { command, .. } => command.data_version().max(10),
             Self::WithBinding { command, .. } | Self::WithLostSyncs { command, .. } => command.data_version().max(10),
             Self::WithHost { command, .. } => command.data_version().max(8),

@@ -166,6 +166,10 @@ impl State {
                 let is_new_root = self.vendor(*id)?.root != root;
                 ("vendor-change", format!("{name} {url}{}", if is_new_root { " (new root)" } else { "" }))
             }
+            Command::ShareDemand { vendor, is_shared } => {
+                let choice = if *is_shared { "on" } else { "off" };
+                ("vendor-change", format!("{} share demand: {choice}", self.vendor(*vendor)?.name))
+            }
             Command::RemoveVendor { vendor } => ("vendor-remove", self.vendor(*vendor)?.name.to_owned()),
             Command::RequestVendorAccount { vendor, request } => {
                 let (action, detail) = self.audit_line(actor, &Command::RequestAccount(request.clone()))?;
@@ -264,6 +268,8 @@ impl State {
             }
             #[cfg(feature = "next")]
             Command::NoteUser { name, note } => ("user-note", format!("{name} {note}")),
+            // The audit log cannot be erased, so it must not have the name.
+            Command::EraseUser { is_continued: false, .. } => ("privacy-erase", "a product user".to_owned()),
             Command::AcceptClock { time } => ("clock-accept", format!("{} ms", time.0)),
             Command::Resume { .. }
             | Command::NoteGap { .. }
@@ -280,6 +286,8 @@ impl State {
             | Command::NoteRejection { .. }
             | Command::NoteReclaim { .. }
             | Command::NoteAdvice { .. }
+            | Command::NoteNeeds { .. }
+            | Command::EraseUser { is_continued: true, .. }
             | Command::SetOfflinePeriod { .. }
             | Command::FailRegistration { .. }
             | Command::Register { .. }

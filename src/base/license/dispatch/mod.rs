@@ -31,6 +31,7 @@ impl State {
                 | Command::NoteRejection { .. }
                 | Command::NoteReclaim { .. }
                 | Command::NoteAdvice { .. }
+                | Command::NoteNeeds { .. }
         );
         if request.actor != UPKEEP && !changes_nothing && !matches!(outcome, Outcome::Refused(_)) {
             apply.state.meta.changed = now;
@@ -55,6 +56,7 @@ impl State {
         apply.expire_demands(at_most);
         apply.forget_revoked();
         apply.forget_history();
+        apply.expire_names(is_bulk);
         apply.settle_pools();
         apply.date_shortages();
         outcome
@@ -245,6 +247,9 @@ impl<'a> Apply<'a> {
             Command::ApplyRules { changes } => self.apply_rules(changes),
             Command::NoteReclaim { instance, license } => self.note_reclaim(*instance, *license),
             Command::NoteAdvice { advice } => self.note_advice(advice),
+            Command::NoteNeeds { needs } => self.note_needs(needs),
+            Command::ShareDemand { vendor, is_shared } => self.share_demand(*vendor, *is_shared),
+            Command::EraseUser { user, records, is_continued } => self.erase_user(user, records, *is_continued),
             Command::Report(report) => self.report(report),
             Command::RemoveReporter { account, udi } => self.remove_reporter(*account, udi),
             Command::CheckOldLicenses { account, old } => self.check_old_licenses(*account, old),

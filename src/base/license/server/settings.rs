@@ -5,7 +5,7 @@ use super::{
     MIN_PASSWORD_BYTES,
 };
 use crate::basics::{MAX_PEM, MAX_TEXT, Millis, Refusal, at, inputs, invalid};
-use crate::history::changed_value;
+use crate::history::{HISTORY_DAYS, changed_value};
 use crate::secrets::Sealed;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -63,6 +63,14 @@ impl Settings {
     pub const SECRET_CONTEXT: &str = "secret setting";
     /// The key of [`Self::names`] in [`Settings::named`].
     pub const NAMES: &str = "names";
+    /// The key of [`Self::name_retention_days`] in [`Settings::named`].
+    pub const NAME_RETENTION: &str = "name-retention-days";
+
+    /// How long past records keep product users, hosts and IP addresses. `None`: as long as the records exist.
+    #[must_use]
+    pub fn name_retention_days(&self) -> Option<u64> {
+        self.named.get(Self::NAME_RETENTION)?.parse().ok().filter(|days| *days > 0)
+    }
 
     /// The names from `ha deploy --name`, each as in a URL: `HOST` or `HOST:PORT`.
     #[must_use]
@@ -191,6 +199,12 @@ pub(crate) fn check_settings(settings: &Settings) -> Result<(), Refusal> {
             "The alert about expiring licenses can come 1 to {MAX_LICENSES_EXPIRING_DAYS} days before, not {days}."
         ))
         .at("licenses-expiring-days"));
+    }
+    if let Some(days) = settings.named.get(Settings::NAME_RETENTION)
+        && !days.parse().is_ok_and(|days: u64| days <= HISTORY_DAYS)
+    {
+        let message = format!("Names can be kept for 1 to {HISTORY_DAYS} days. With 0, they are not erased.");
+        return Err(invalid(message).at(Settings::NAME_RETENTION));
     }
     Ok(())
 }

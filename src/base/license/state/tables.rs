@@ -18,10 +18,11 @@ use crate::basics::{
 };
 use crate::certificates::{BrowserCertificate, ServerCertificate};
 use crate::command::RequestRecord;
-use crate::demand::{DemandBlock, DemandTotals, DenialRecord, UnmetDemand};
+use crate::demand::{DemandBlock, DemandTotals, DenialRecord, HoldNote, LastHold, PoolDay, UnmetDemand};
 use crate::history::{AUDIT_BLOCK, AuditEntry, Deleted, EVENT_BLOCK, Event, HistoryGap, MAX_AUDIT, MAX_EVENTS, Topic};
 use crate::metering::{KeptUsage, Reporter};
 use crate::pools::{Pool, UsageHistory};
+use crate::privacy::NameSweep;
 use crate::products::{Instance, Readmitted, RevocationList, RevokedBlock, Udi};
 use crate::queue::{PastWait, SeparateWait, Waiter};
 use crate::seats::{SeatUse, Unreturned};
@@ -232,6 +233,10 @@ records! {
     52 Denial(number: u64) = map DenialRecord, denials;
     53 SentAdvice(license: LicenseId) = map SentAdvice, sent_advice;
     54 KeptUsage(account: AccountId, number: u64) = map KeptUsage, kept_usage;
+    55 PoolDay(va: VirtualAccountId, license: LicenseId, day: u64) = map PoolDay, pool_days;
+    56 HoldNote(instance: InstanceId, license: LicenseId, start: Millis) = map HoldNote, hold_notes;
+    57 LastHold = maybe LastHold, last_hold;
+    58 NameSweep = maybe NameSweep, name_sweep;
 }
 
 impl State {

@@ -23,6 +23,7 @@ mod instances;
 mod license_summary;
 pub(crate) mod licenses;
 mod notices;
+mod privacy;
 mod reports;
 mod rule_file;
 mod rule_request;

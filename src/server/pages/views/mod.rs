@@ -32,6 +32,7 @@ mod notices;
 mod overage;
 mod overview;
 mod preferences;
+mod privacy;
 mod register;
 mod report_pages;
 mod reporters;
@@ -99,6 +100,7 @@ pub fn routes() -> Router<Arc<App>> {
         .merge(reporters::routes())
         .merge(keys::routes())
         .merge(preferences::routes())
+        .merge(privacy::routes())
         .merge(security::routes())
         .merge(settings::routes())
         .merge(synchronization::routes())

@@ -49,6 +49,7 @@ impl Apply<'_> {
         }
         if self.state.settings() != settings {
             let lead = self.state.settings.licenses_expiring_days;
+            self.note_first_root(&settings.vendor_root);
             self.edit_settings().clone_from(settings);
             self.follow_domains();
             if lead != settings.licenses_expiring_days {

@@ -1,0 +1,102 @@
+//! Erases one user, and the names that are older than the retention period.
+
+use super::edits::Edit;
+use super::eraser::Eraser;
+use super::limits::{SWEPT_IN_BULK, SWEPT_PER_SECOND};
+use super::{ERASED_PER_COMMAND, NameSweep, PastKey};
+use crate::basics::{Reason, refuse};
+use crate::history::Severity;
+use crate::seats::SeatUse;
+use crate::state::{Apply, Done, Outcome};
+use std::sync::Arc;
+
+impl Apply<'_> {
+    pub fn erase_user(&mut self, user: &str, records: &[PastKey], is_continued: bool) -> Done {
+        let eraser = Eraser::of_user(self.state, user)?;
+        if records.len() > ERASED_PER_COMMAND {
+            return Err(refuse(Reason::Limit, format!("At most {ERASED_PER_COMMAND} records are erased at once.")));
+        }
+        for key in records {
+            self.erase_names(*key, &eraser);
+        }
+        if !is_continued {
+            let message = "The name of a product user was erased from past records.";
+            self.event(Severity::Informational, None, "product-user-erased", message.into());
+        }
+        Ok(Outcome::Done)
+    }
+
+    /// Goes on with the daily sweep. Requests pay for it only once a second; a command that `is_bulk` does much more.
+    pub fn expire_names(&mut self, is_bulk: bool) {
+        if !is_bulk && self.before.0 / 1_000 == self.now.0 / 1_000 || !self.state.has_privacy_choices() {
+            return;
+        }
+        let Some(kept_since) = self.state.names_kept_since() else { return };
+        let stored = self.state.name_sweep.as_deref().copied();
+        let mut sweep = match stored {
+            Some(sweep) if sweep.next.is_some() || sweep.kept_since == kept_since => sweep,
+            _ => NameSweep { kept_since, next: Some(PastKey::FIRST) },
+        };
+        // Erasing cannot be undone, so it waits until the time is certain.
+        if !self.state.meta.spares() {
+            let rows = if is_bulk { SWEPT_IN_BULK } else { SWEPT_PER_SECOND };
+            // With the present period, so that a longer one protects names at once.
+            sweep.next = sweep.next.and_then(|from| self.sweep_names(from, &Eraser::Before(kept_since), rows));
+        }
+        if stored != Some(sweep) {
+            *self.state.name_sweep.edit(self.changes) = Some(Arc::new(sweep));
+        }
+    }
+
+    /// Stops at the first record after so many rows. Returns where to continue, or `None` at the end.
+    fn sweep_names(&mut self, mut from: PastKey, eraser: &Eraser, mut rows: usize) -> Option<PastKey> {
+        while rows > 0 {
+            let key = self.state.next_past_record(from, eraser)?;
+            rows = rows.saturating_sub(self.erase_names(key, eraser).max(1));
+            from = key.successor();
+        }
+        Some(from)
+    }
+
+    /// Returns how many rows it has read.
+    fn erase_names(&mut self, key: PastKey, eraser: &Eraser) -> usize {
+        let edits = self.state.edits(key, eraser);
+        let rows = edits.len();
+        edits.into_iter().flatten().for_each(|edit| self.store_edit(edit));
+        rows
+    }
+
+    /// No index has a name from these rows, so the indexes stay as they are.
+    fn store_edit(&mut self, edit: Edit) {
+        let state = &mut *self.state;
+        let changes = &mut *self.changes;
+        match edit {
+            Edit::Denial(record) => drop(state.denials.put(record, changes)),
+            Edit::Hold { block, position, hold } => {
+                let block = state.demand_blocks.edit(&block, changes);
+                if let Some(stored) = block.and_then(|block| block.holds.get_mut(position)) {
+                    *stored = hold;
+                }
+            }
+            Edit::SeatSum { sum, names } => {
+                let SeatUse { day, va, license, .. } = sum;
+                let none = || SeatUse { day, va, license, names: names.clone(), ..SeatUse::default() };
+                state.seat_use.edit_or((day, va, license, names.clone()), none, changes).add(&sum);
+                state.seat_use.remove(&(day, va, license, sum.names), changes);
+            }
+            Edit::Event(event) if state.old_events.contains_key(&event.seq) => {
+                state.old_events.put(event, changes);
+            }
+            Edit::Event(event) => drop(state.events.put(event, changes)),
+            Edit::ClearedAlert(past) => drop(state.past_alerts.put(past, changes)),
+            Edit::Notice(notice) => drop(state.notices.put(notice, changes)),
+            Edit::Delivery(delivery) => drop(state.deliveries.put(delivery, changes)),
+            Edit::Rejections { token, kept } => {
+                if let Some(token) = state.tokens.edit(&token, changes) {
+                    token.rejections = kept;
+                }
+            }
+            Edit::Bypass(rule) => drop(state.rule_uses.put(rule, changes)),
+        }
+    }
+}

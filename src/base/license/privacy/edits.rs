@@ -1,0 +1,193 @@
+//! What erasing changes in each past record. The search for a user, the erasure and the sweep all ask here.
+
+use super::eraser::{ERASED, Eraser};
+use super::{PastKey, PastTable};
+use crate::alerts::{Alert, DeliveryAttempt, Notice, PastAlert};
+use crate::allocation::{Bypass, RuleKind, RuleTarget, RuleUse};
+use crate::basics::{EventSeq, LicenseId, Millis, TokenId};
+use crate::demand::{DenialRecord, Hold};
+use crate::history::Event;
+use crate::seats::SeatUse;
+use crate::state::State;
+use crate::tokens::{Token, TokenRejection};
+use smol_str::SmolStr;
+
+/// A row without its names.
+pub(super) enum Edit {
+    Denial(DenialRecord),
+    Hold {
+        block: u64,
+        position: usize,
+        hold: Hold,
+    },
+    /// The sum is added to the one with these names.
+    SeatSum {
+        sum: SeatUse,
+        names: (String, String),
+    },
+    Event(Event),
+    ClearedAlert(PastAlert),
+    Notice(Notice),
+    Delivery(DeliveryAttempt),
+    Rejections {
+        token: TokenId,
+        kept: Vec<TokenRejection>,
+    },
+    Bypass(RuleUse),
+}
+
+impl State {
+    /// The first past record from `from` on. In tables that are sorted by time, it skips what `eraser` does not reach.
+    pub(super) fn next_past_record(&self, from: PastKey, eraser: &Eraser) -> Option<PastKey> {
+        let later = PastTable::ALL.into_iter().filter(|table| *table > from.table).map(PastKey::first_of);
+        std::iter::once(from).chain(later).find_map(|from| self.next_in_table(from, eraser))
+    }
+
+    fn next_in_table(&self, from: PastKey, eraser: &Eraser) -> Option<PastKey> {
+        let PastKey { table, day, va, number } = from;
+        let (number, at) = match table {
+            PastTable::Denials => self.denials.get_next(&number).map(|(number, record)| (*number, record.at))?,
+            PastTable::Holds => (*self.demand_blocks.get_next(&number)?.0, Millis(0)),
+            PastTable::SeatSums => {
+                let (_, sum) = self.seat_use.get_next(&(day, va, LicenseId(number), Default::default()))?;
+                let key = PastKey { table, day: sum.day, va: sum.va, number: sum.license.0 };
+                return eraser.reaches(Millis(sum.day * Millis::DAY)).then_some(key);
+            }
+            PastTable::Events => {
+                let old = self.old_events.get_next(&EventSeq(number)).map(|(_, event)| event);
+                let event = old.or_else(|| Some(self.events.get_next(&number)?.1))?;
+                (event.seq.0, event.at)
+            }
+            PastTable::ClearedAlerts => self.past_alerts.get_next(&number).map(|(seq, past)| (*seq, past.cleared))?,
+            PastTable::Notices => self.notices.get_next(&number).map(|(seq, notice)| (*seq, notice.at))?,
+            PastTable::Deliveries => self.deliveries.get_next(&number).map(|(seq, delivery)| (*seq, delivery.at))?,
+            PastTable::TokenRejections => (self.tokens.get_next(&TokenId(number))?.0.0, Millis(0)),
+            PastTable::Bypasses => {
+                let first = (va, LicenseId(number), RuleKind::Reserve, RuleTarget::FIRST);
+                let (_, rule) = self.rule_uses.get_next(&first)?;
+                return Some(PastKey { va: rule.va, number: rule.license.0, ..from });
+            }
+        };
+        eraser.reaches(at).then_some(PastKey { number, ..from })
+    }
+
+    /// One entry for each row of a past record: `None` if the row stays as it is.
+    pub(super) fn edits(&self, key: PastKey, eraser: &Eraser) -> Vec<Option<Edit>> {
+        let PastKey { table, day, va, number } = key;
+        let license = LicenseId(number);
+        let edit = match table {
+            PastTable::Holds => {
+                let holds = self.demand_blocks.row(&number).into_iter().flat_map(|block| &block.holds);
+                let edit = |(position, hold)| Some(Edit::Hold { block: number, position, hold: eraser.hold(hold)? });
+                return holds.enumerate().map(edit).collect();
+            }
+            PastTable::SeatSums => {
+                let sums = self.seat_use.range((day, va, license, Default::default())..).map(|(_, sum)| sum);
+                let of_pool = sums.take_while(|sum| (sum.day, sum.va, sum.license) == (day, va, license));
+                return of_pool.map(|sum| eraser.seat_sum(sum)).collect();
+            }
+            PastTable::Bypasses => {
+                let uses = self.rule_uses.range((va, license, RuleKind::Reserve, RuleTarget::FIRST)..);
+                let of_pool = uses.map(|(_, rule)| rule).take_while(|rule| (rule.va, rule.license) == (va, license));
+                return of_pool.map(|rule| eraser.bypass(rule)).collect();
+            }
+            PastTable::Denials => self.denials.row(&number).and_then(|record| self.denial_edit(record, eraser)),
+            PastTable::Events => {
+                let event = self.events.row(&number).or_else(|| self.old_events.row(&EventSeq(number)));
+                event.and_then(|event| eraser.event(event))
+            }
+            PastTable::ClearedAlerts => self.past_alerts.row(&number).and_then(|past| {
+                Some(Edit::ClearedAlert(PastAlert { alert: eraser.alert(&past.alert)?, ..past.clone() }))
+            }),
+            PastTable::Notices => self
+                .notices
+                .row(&number)
+                .and_then(|notice| Some(Edit::Notice(Notice { alert: eraser.alert(&notice.alert)?, ..*notice }))),
+            PastTable::Deliveries => self.deliveries.row(&number).and_then(|delivery| eraser.delivery(delivery)),
+            PastTable::TokenRejections => self.tokens.row(&TokenId(number)).and_then(|token| eraser.rejections(token)),
+        };
+        vec![edit]
+    }
+
+    /// Whether its product is still asking. The next attempt must find its own user in the record.
+    pub(super) fn is_open_denial(&self, record: &DenialRecord) -> bool {
+        self.open_denials(record.requester.instance).any(|open| open.number == record.number)
+    }
+
+    fn denial_edit(&self, record: &DenialRecord, eraser: &Eraser) -> Option<Edit> {
+        if !eraser.reaches(record.lasted_until(self.now())) {
+            return None;
+        }
+        let mut erased = record.clone();
+        erased.rule = record.rule.as_deref().map(|rule| eraser.rules(rule));
+        if !self.is_open_denial(record) {
+            let requester = &mut erased.requester;
+            let names = [&mut requester.name, &mut requester.host, &mut requester.address];
+            eraser.clear(&mut requester.user, names);
+        }
+        (erased != *record).then_some(Edit::Denial(erased))
+    }
+}
+
+impl Eraser {
+    /// Clears the user of a row with its other names. A job or host that is called like the user is cleared in any row.
+    fn clear<const N: usize>(&self, user: &mut SmolStr, others: [&mut SmolStr; N]) {
+        let is_covered = self.covers(user);
+        for name in others.into_iter().chain([user]) {
+            if is_covered || self.is_user(name) {
+                *name = SmolStr::default();
+            }
+        }
+    }
+
+    fn hold(&self, hold: &Hold) -> Option<Hold> {
+        if !self.reaches(hold.end) {
+            return None;
+        }
+        let mut erased = hold.clone();
+        if self.is_user(&hold.user) && self.is_user(&hold.label) {
+            erased.label = SmolStr::default();
+        }
+        self.clear(&mut erased.user, [&mut erased.host]);
+        (erased != *hold).then_some(erased)
+    }
+
+    fn seat_sum(&self, sum: &SeatUse) -> Option<Edit> {
+        let (user, label) = &sum.names;
+        if ["", "*"].contains(&user.as_str()) || !self.covers(user) {
+            return None;
+        }
+        let label = if self.is_user(label) { String::new() } else { label.clone() };
+        Some(Edit::SeatSum { sum: sum.clone(), names: (String::new(), label) })
+    }
+
+    fn event(&self, event: &Event) -> Option<Edit> {
+        let message = self.event_message(event);
+        (message != event.message).then(|| Edit::Event(Event { message, ..event.clone() }))
+    }
+
+    fn alert(&self, alert: &Alert) -> Option<Alert> {
+        let message = self.alert_message(&alert.message);
+        (message != alert.message).then(|| Alert { message, ..alert.clone() })
+    }
+
+    fn delivery(&self, delivery: &DeliveryAttempt) -> Option<Edit> {
+        let subject = self.alert_message(&delivery.subject);
+        (subject != delivery.subject).then(|| Edit::Delivery(DeliveryAttempt { subject, ..delivery.clone() }))
+    }
+
+    fn rejections(&self, token: &Token) -> Option<Edit> {
+        let stays =
+            |rejection: &&TokenRejection| !self.reaches(rejection.at) || !self.covers_product(&rejection.requester);
+        let kept: Vec<_> = token.rejections.iter().filter(stays).cloned().collect();
+        (kept.len() < token.rejections.len()).then_some(Edit::Rejections { token: token.id, kept })
+    }
+
+    fn bypass(&self, rule: &RuleUse) -> Option<Edit> {
+        let bypass = rule.bypass.as_ref()?;
+        if bypass.product == ERASED || !self.reaches(bypass.at) || !self.covers_product(&bypass.product) {
+            return None;
+        }
+        Some(Edit::Bypass(RuleUse { bypass: Some(Bypass { product: ERASED.into(), ..*bypass }), ..rule.clone() }))
+    }
+}

@@ -1,0 +1,141 @@
+//! Which names are erased, and how they are found in a text.
+
+use crate::allocation::Domains;
+use crate::basics::{MAX_TEXT, Millis, Refusal, inputs, invalid};
+use crate::state::State;
+use std::ops::Range;
+
+/// What a text has in place of a name.
+pub(super) const ERASED: &str = "[erased]";
+/// What precedes the name of a user in events and rules.
+const USER: &str = "user ";
+/// What can follow a name there. Anything else continues the name, as in `ann lee` or `ann.lee`.
+const NAME_ENDS: [&str; 9] = [")", "\"", ", ", ". ", "; ", " (", " at ", " to ", " after "];
+
+/// The names to erase.
+pub(super) enum Eraser {
+    /// All names in records from before this time.
+    Before(Millis),
+    /// One user, by [`State::user_key`].
+    User { key: String, domains: Domains },
+}
+
+impl Eraser {
+    pub fn of_user(state: &State, name: &str) -> Result<Self, Refusal> {
+        inputs::text("name of the user", name, MAX_TEXT).map_err(|refusal| refusal.at("user"))?;
+        let key = state.user_key(name).into_owned();
+        // Sums and caps have `*` for many users.
+        if key.is_empty() || key == "*" {
+            return Err(invalid("Enter the name of one user, as reports show it.".into()).at("user"));
+        }
+        Ok(Self::User { key, domains: state.index.domains.clone() })
+    }
+
+    /// Whether records of this time lose names.
+    pub fn reaches(&self, at: Millis) -> bool {
+        match self {
+            Self::Before(kept_since) => at < *kept_since,
+            Self::User { .. } => true,
+        }
+    }
+
+    /// Whether a row of this user loses its user, host and address.
+    pub fn covers(&self, user: &str) -> bool {
+        matches!(self, Self::Before(_)) || self.is_user(user)
+    }
+
+    /// Whether this is the name of the one user.
+    pub fn is_user(&self, name: &str) -> bool {
+        match self {
+            Self::Before(_) => false,
+            Self::User { key, domains } => domains.user_key(name) == key.as_str(),
+        }
+    }
+
+    /// Whether a product is erased that a text calls `HOST`, `HOST (user NAME)` or `HOST at ADDRESS`.
+    pub fn covers_product(&self, product: &str) -> bool {
+        matches!(self, Self::Before(_)) || self.leading_name(product).is_some() || self.find_user(product).is_some()
+    }
+
+    /// The text of rules or members without the erased users.
+    pub fn rules(&self, text: &str) -> String {
+        if matches!(self, Self::Before(_)) {
+            // Nothing tells where an unknown name ends.
+            return if names_any_user(text) { ERASED } else { text }.to_owned();
+        }
+        let mut erased = String::new();
+        let mut rest = text;
+        while let Some(name) = self.find_user(rest) {
+            erased.extend([&rest[..name.start], ERASED]);
+            rest = &rest[name.end..];
+        }
+        erased + rest
+    }
+
+    /// Whether a free text has the name of the one user as a whole word.
+    pub fn is_word_in(&self, text: &str) -> bool {
+        let Self::User { key, .. } = self else { return false };
+        let text = input::name::look(text);
+        text.match_indices(key.as_str()).any(|(start, _)| {
+            !continues_word(text[..start].chars().rev()) && !continues_word(text[start + key.len()..].chars())
+        })
+    }
+
+    /// The first `user NAME` with the name of the one user.
+    fn find_user(&self, text: &str) -> Option<Range<usize>> {
+        let mut starts = text.match_indices(USER).map(|(start, _)| start + USER.len());
+        starts.find_map(|start| Some(start..start + self.leading_name(&text[start..])?))
+    }
+
+    /// The length of the name of the one user, if the text starts with it.
+    fn leading_name(&self, text: &str) -> Option<usize> {
+        let is_end = |end: &usize| {
+            let rest = &text[*end..];
+            matches!(rest, "" | ".") || NAME_ENDS.iter().any(|mark| rest.starts_with(mark))
+        };
+        let ends = text.char_indices().map(|(start, character)| start + character.len_utf8());
+        ends.take_while(|end| *end <= MAX_TEXT).filter(is_end).find(|end| self.is_user(&text[..*end]))
+    }
+}
+
+/// Whether the text of a rule has the name of a user, unlike "cap each user at 2".
+pub(super) fn names_any_user(text: &str) -> bool {
+    let is_general = |before: &str| ["each ", "without a ", "no "].iter().any(|word| before.ends_with(word));
+    text.match_indices(USER).any(|(start, _)| !is_general(&text[..start]))
+}
+
+/// Whether the characters next to a word belong to it, as in `ann-marie` or `ann.lee`.
+fn continues_word(mut neighbours: impl Iterator<Item = char>) -> bool {
+    match neighbours.next() {
+        Some('.') => neighbours.next().is_some_and(char::is_alphanumeric),
+        Some(next) => next.is_alphanumeric() || matches!(next, '-' | '_'),
+        None => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_whole_names_are_erased() {
+        let ann = Eraser::of_user(&State::default(), "Ann").unwrap();
+        let others = "user anna, user joanna, user ann lee, user ann.lee, user ann-marie, user other\\ann";
+        assert_eq!(ann.rules(others), others);
+        assert_eq!(
+            ann.rules("cap user ANN at 2, deny user anna, deny user ann."),
+            "cap user [erased] at 2, deny user anna, deny user [erased]."
+        );
+        assert!(ann.is_word_in("Ann's desk") && ann.is_word_in("for ann."));
+        assert!(!ann.is_word_in("joanna, ann.lee, lee.ann, ann_2"));
+    }
+
+    #[test]
+    fn an_old_rule_stays_unless_it_names_a_user() {
+        let old = Eraser::Before(Millis(1));
+        for rule in ["cap each user at 2", "deny group interns", "deny products without a user or host"] {
+            assert_eq!(old.rules(rule), rule);
+        }
+        assert_eq!(old.rules("cap each user at 2, deny user ann lee"), ERASED);
+    }
+}

@@ -1,0 +1,10 @@
+//! The limits and periods of erasing names.
+
+/// How long a new server keeps names: a year, and the time to report on it.
+pub const NAME_RETENTION_DAYS: u64 = 400;
+/// The records of one [`crate::Command::EraseUser`]. Each stands for at most about 1,000 rows.
+pub const ERASED_PER_COMMAND: usize = 100;
+/// The rows that the sweep reads in a second in which products send requests. That is 20 million a day.
+pub(crate) const SWEPT_PER_SECOND: usize = 256;
+/// The same for each of the 144 commands that an idle server has in a day. Together, they read the fullest tables.
+pub(crate) const SWEPT_IN_BULK: usize = 12_000;

@@ -1,0 +1,41 @@
+//! Erases the names of product users, hosts and IP addresses from past records, and keeps their counts.
+//!
+//! A daily sweep erases the names that are older than the retention period. It visits all past records, because old
+//! ones still change: a hold that ends today adds to the sums of each day on which it ran. An administrator can also
+//! erase one user. The leader then searches the records, and its commands name them, so that no command takes long.
+//!
+//! Records that rules still read keep their names: products, their open requests, rules, groups and tokens. So does the
+//! audit log, whose hashes would break.
+
+mod apply;
+mod edits;
+mod eraser;
+mod limits;
+mod records;
+mod texts;
+mod traces;
+
+pub use limits::{ERASED_PER_COMMAND, NAME_RETENTION_DAYS};
+pub use records::{NameSweep, PastKey, PastTable};
+pub use traces::{Trace, UserTraces};
+
+use crate::basics::Millis;
+use crate::server::Settings;
+use crate::state::State;
+
+impl Settings {
+    /// The settings of a new server. An upgraded server has no retention period, so that an upgrade erases nothing.
+    #[must_use]
+    pub fn of_new_server() -> Self {
+        let named = [(Self::NAME_RETENTION.to_owned(), NAME_RETENTION_DAYS.to_string())].into();
+        Self { named, ..Self::default() }
+    }
+}
+
+impl State {
+    /// The time before which past records lose their names. It is the start of a day (UTC).
+    pub(crate) fn names_kept_since(&self) -> Option<Millis> {
+        let days = self.settings().name_retention_days()?;
+        Some(Millis((self.meta.expiry.0 / Millis::DAY).saturating_sub(days) * Millis::DAY))
+    }
+}

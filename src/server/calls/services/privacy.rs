@@ -1,0 +1,71 @@
+//! Erases a product user from past records.
+
+use crate::service::{Call, Service};
+use license::{Action, Command, ERASED_PER_COMMAND, Trace};
+use net::AdminError;
+use proto::admin::{EraseUserReply, EraseUserRequest, NamedRows};
+use std::collections::BTreeMap;
+use tonic::Request;
+use web::view::counted;
+
+impl proto::calls::Privacy for Service {
+    async fn erase(&self, request: Request<EraseUserRequest>) -> Result<EraseUserReply, AdminError> {
+        let (call, request) = Call::split(request)?;
+        let state = self.state();
+        let permit = call.permit(Action::ManageSettings, &state)?;
+        let user = input::typed::trim(&request.user).to_owned();
+        let command = |records, is_continued| Command::EraseUser { user: user.clone(), records, is_continued };
+        state.knows(&command(Vec::new(), false))?;
+        let wanted = user.clone();
+        let (call, traces) = self.aside(call, move |view| Ok(view.state.user_traces(&wanted)?)).await?;
+        if !request.dry_run {
+            // After a failure, a repeated call finds the records that are left.
+            for (number, records) in traces.records.chunks(ERASED_PER_COMMAND).enumerate() {
+                self.step(&call, &permit, command(records.to_vec(), number > 0)).await?;
+            }
+        }
+        Ok(EraseUserReply { erased: messages(&traces.erasable, rows), remaining: messages(&traces.remaining, reason) })
+    }
+}
+
+fn messages(counts: &BTreeMap<Trace, u64>, text: fn(Trace, u64) -> String) -> Vec<NamedRows> {
+    let message = |(&trace, &count)| NamedRows { kind: Trace::to_string(&trace), count, text: text(trace, count) };
+    counts.iter().map(message).collect()
+}
+
+fn rows(trace: Trace, count: u64) -> String {
+    let (one, many) = match trace {
+        Trace::Denials => ("denial or wait", "denials and waits"),
+        Trace::Holds => ("row of the seat history", "rows of the seat history"),
+        Trace::SeatSums => ("daily sum of seat-hours", "daily sums of seat-hours"),
+        Trace::Events => ("event", "events"),
+        Trace::Alerts => ("alert or notification", "alerts and notifications"),
+        Trace::ProductNotes => ("note on a token or rule", "notes on tokens and rules"),
+        Trace::Products => ("product instance", "product instances"),
+        Trace::Requests => ("open request", "open requests"),
+        Trace::Rules => ("allocation rule", "allocation rules"),
+        Trace::Groups => ("group", "groups"),
+        Trace::Tokens => ("token", "tokens"),
+        Trace::AuditEntries => ("audit entry", "audit entries"),
+        _ => ("record", "records"),
+    };
+    counted(count, one, many)
+}
+
+/// Rows that keep the name, with the reason and the next step.
+fn reason(trace: Trace, count: u64) -> String {
+    let why = match trace {
+        Trace::Products => "still registered, or holding licenses. Stop or remove the product, then erase again.",
+        Trace::Requests => {
+            "still counted as unmet demand, for up to 3 days after the product stops asking. Erase again then."
+        }
+        Trace::Rules => "still in force. Remove the rule, then erase again.",
+        Trace::Groups => "the user is a member. Remove the user from the group, then erase again.",
+        Trace::Tokens => "bound to the user, or described with the name. Tokens cannot be edited.",
+        Trace::Alerts => "still open. Erase again after the alert is cleared.",
+        Trace::Events => "the name is that of something else there, such as an administrator or a virtual account.",
+        Trace::AuditEntries => "the audit log is chained by hashes, and cannot be changed.",
+        _ => "still in use.",
+    };
+    format!("{}: {why}", rows(trace, count))
+}
