@@ -98,9 +98,9 @@ pub use certificates::{
 };
 pub use command::{Command, Request, RequestId, RequestRecord, Stamp};
 pub use demand::{
-    DayNeed, DemandBlock, DemandEntry, DemandKind, DemandTotals, DenialOutcome, DenialReason, DenialRecord, HOURS, Hold,
-    HoldEnding, HoldNote, LastHold, MAX_DENIALS_PER_POOL, MAX_NEEDS, Need, NeedInputs, PARALLEL_STARTS, PoolDay, Requester,
-    Requirement, SERVED_WITHIN, UnmetDemand, workload,
+    DayNeed, DemandBlock, DemandEntry, DemandKind, DemandTotals, DenialOutcome, DenialReason, DenialRecord, HOURS,
+    Hold, HoldEnding, HoldNote, LastHold, MAX_DENIALS_PER_POOL, MAX_NEEDS, Need, NeedInputs, PARALLEL_STARTS, PoolDay,
+    Requester, Requirement, SERVED_WITHIN, UnmetDemand, workload,
 };
 pub use dispatch::{MAX_REQUESTS, REQUEST_MEMORY};
 pub use history::{

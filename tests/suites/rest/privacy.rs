@@ -8,7 +8,8 @@ fn only_a_system_administrator_erases_a_user() {
     let version = licraft::license::DATA_VERSION;
     api.node.ledger.must(licraft::license::Command::UseDataVersion { version });
     api.node.run(&["seat", "cap", "ENH", "ann", "1", "--account", "TEST"]).success();
-    let [admin, operator] = ["system-administrator", "system-operator"].map(|role| api.token(&["--server", "--role", role]));
+    let [admin, operator] =
+        ["system-administrator", "system-operator"].map(|role| api.token(&["--server", "--role", role]));
     let (path, ann) = ("/api/v1/privacy/erase", json!({ "user": "ann" }));
     api.post(path, &operator, &ann).problem(403);
     assert!(api.post(path, &admin, &json!({ "user": "*" })).problem(400).contains("name of one user"));
