@@ -305,7 +305,7 @@ impl State {
             found.push(format!("Token {} belongs to no virtual account.", token.id));
         }
         let vas = self.reporters.values().map(|reporter| reporter.va).chain(self.index.memberships.keys().copied());
-        let pools = self.index.rules.keys().chain(self.demand_totals.keys()).chain(self.index.demands.blocks.keys());
+        let pools = self.index.rules.keys().chain(self.demand_totals.keys());
         let vas = vas.chain(pools.map(|pool| pool.0));
         for va in vas.filter(|va| self.virtual_account(*va).is_none()) {
             found.push(format!("Virtual account {va} has reports, groups, rules or demand, but does not exist."));

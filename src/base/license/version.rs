@@ -110,6 +110,18 @@ impl State {
         self.data_version() >= 10
     }
 
+    /// Whether all nodes keep the seat history and a summary for each pool and day.
+    #[must_use]
+    pub fn has_seat_history(&self) -> bool {
+        self.data_version() >= 10
+    }
+
+    /// Whether all nodes can erase names, and keep the demand from a vendor.
+    #[must_use]
+    pub fn has_privacy_choices(&self) -> bool {
+        self.data_version() >= 10
+    }
+
     /// Whether all nodes support secrets of [`crate::MAX_LONG_SECRET`] bytes.
     #[must_use]
     pub fn has_long_secrets(&self) -> bool {

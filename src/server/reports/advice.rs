@@ -1,11 +1,12 @@
 //! What to buy, and why. Every page, report, alert and notification, and the vendor, show this one result.
 
+mod wording;
+
 use super::buying::{Position, Stock, boundaries, buy, covers};
 use super::{Scope, Trend};
-use license::{Alert, AlertKind, DenialOutcome, License, Place, Requirement, VendorAdvice};
+use license::{Alert, AlertKind, DenialOutcome, License, Millis, Place, Requirement};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
-use web::view::counted;
 
 /// The advice for one license.
 pub struct Advice<'a> {
@@ -17,12 +18,31 @@ pub struct Advice<'a> {
     pub to_buy: u64,
     /// How many of these come with terms that begin within [`Trend::DAYS`].
     pub ordered: u64,
-    /// How many more will be missing in that time, because terms end.
+    /// How many more are missing because terms have expired, or will be in that time.
     pub to_renew: u64,
+    /// The part of `to_renew` that is missing now.
+    pub expired: u64,
+    pub expiry: Option<Expiry>,
     /// See [`license::State::hindering_rule`].
     pub rule: Option<(u64, &'a str)>,
     /// Reserved, and not in use.
     reserved: u64,
+}
+
+/// The last expiry that has left fewer licenses.
+#[derive(Clone, Copy)]
+pub struct Expiry {
+    /// The end of the term.
+    pub last_day: Millis,
+    /// When products stop. `None` if they have.
+    pub stop: Option<Millis>,
+}
+
+/// What the advice says of a floating pool: `seats` were needed on enough of the last `period` days.
+#[derive(Clone, Copy)]
+pub struct Claim {
+    pub seats: u64,
+    pub period: u64,
 }
 
 impl<'a> Advice<'a> {
@@ -53,22 +73,38 @@ impl<'a> Advice<'a> {
         let with_renewals = buy(stock.state, later.iter().collect(), today.clone());
         let lasting = later.last().map(|last| stock.still_needed(last, with_renewals.clone()));
         let advice = |(id, to_buy): (_, u64)| {
-            Some(Self {
-                ordered: lasting.as_ref().map_or(0, |lasting| to_buy.saturating_sub(lasting[&id])),
-                to_renew: with_renewals[&id] - to_buy,
-                ..Self::for_today(stock, stock.state.license(id)?, to_buy)
-            })
+            let mut advice = Self::for_today(stock, stock.state.license(id)?, to_buy);
+            advice.ordered = lasting.as_ref().map_or(0, |lasting| to_buy.saturating_sub(lasting[&id]));
+            advice.to_renew += with_renewals[&id] - to_buy;
+            Some(advice)
         };
         today.into_iter().filter_map(advice).collect()
     }
 
-    fn for_today(stock: &Stock<'a>, license: &'a License, to_buy: u64) -> Self {
+    fn for_today(stock: &Stock<'a>, license: &'a License, lacking: u64) -> Self {
         let is_own = |one: &Position<'_>| one.holding.license.id == license.id;
         let mut here = Vec::from_iter(stock.here.iter().filter(|one| is_own(one)).cloned());
         here.sort_by_key(|one| one.balance);
         let rule = here.iter().filter_map(|one| stock.state.hindering_rule(one.holding.va.id, license.id)).max();
         let reserved = here.iter().map(|one| stock.state.reserved_unused(one.holding.va.id, license.id)).sum();
-        let mut advice = Self { license, here, spare: Vec::new(), to_buy, ordered: 0, to_renew: 0, rule, reserved };
+        let short = || here.iter().filter(|one| one.missing() > 0);
+        let lapsed = short().map(|one| one.missing().min(one.holding.pool.held() - one.holding.pool.purchased));
+        let expired = lacking.min(lapsed.sum());
+        let expiry = short().filter_map(|one| stock.state.last_expiry(one.holding.pool)).min();
+        let expiry =
+            expiry.map(|(last_day, stop)| Expiry { last_day, stop: (stop > stock.state.now()).then_some(stop) });
+        let mut advice = Self {
+            license,
+            here,
+            spare: Vec::new(),
+            to_buy: lacking - expired,
+            ordered: 0,
+            to_renew: expired,
+            expired,
+            expiry,
+            rule,
+            reserved,
+        };
         let spare = || stock.positions().filter(|one| one.spare() > 0).cloned();
         advice.spare.extend(spare().filter(is_own));
         if advice.spare.iter().map(Position::spare).sum::<u64>() < advice.movable() {
@@ -82,7 +118,38 @@ impl<'a> Advice<'a> {
 
     #[must_use]
     pub fn needs_attention(&self) -> bool {
-        self.missing() + self.to_renew > 0 || self.rule.is_some() || self.is_lower_bound()
+        let has_open_shortage = self.here.iter().any(has_open_shortage);
+        self.missing() + self.to_renew > 0 || self.rule.is_some() || self.is_lower_bound() || has_open_shortage
+    }
+
+    /// What the sentence and the chart say of one virtual account: about a purchase, a renewal, both or neither.
+    #[must_use]
+    pub fn claims(&self, position: &Position<'_>) -> Vec<Claim> {
+        let required = &*position.required;
+        let purchase = Claim { seats: required.quantity, period: Requirement::DAYS };
+        let renewal = Claim { seats: required.renewal, period: required.renewal_period };
+        let is_established =
+            purchase.seats > 0 && required.days_with(purchase.seats, purchase.period) >= Requirement::BUY_DAYS;
+        let is_bought = self.to_buy + self.movable() > 0 && position.missing() > 0 && is_established;
+        match is_bought {
+            true if self.to_renew > 0 && renewal.seats > purchase.seats => vec![purchase, renewal],
+            true => vec![purchase],
+            false if required.is_early || renewal.seats == 0 => Vec::new(),
+            false if self.to_renew > 0 || !is_established => vec![renewal],
+            false => vec![purchase],
+        }
+    }
+
+    /// What to buy and renew for today.
+    #[must_use]
+    pub const fn to_order_now(&self) -> u64 {
+        self.to_buy + self.expired
+    }
+
+    /// Whether the record of a virtual account is too short to tell what it needs.
+    #[must_use]
+    pub fn is_early(&self) -> bool {
+        self.here.iter().any(|one| one.required.is_early)
     }
 
     pub fn sum(&self, value: impl Fn(&Position<'a>) -> u64) -> u64 {
@@ -116,87 +183,23 @@ impl<'a> Advice<'a> {
     /// How many of the missing licenses a transfer can cover.
     #[must_use]
     pub fn movable(&self) -> u64 {
-        self.missing().saturating_sub(self.to_buy)
+        self.missing().saturating_sub(self.to_order_now())
     }
 
     #[must_use]
     pub fn is_lower_bound(&self) -> bool {
         self.here.iter().any(|one| one.required.is_lower_bound)
     }
+}
 
-    /// As in "Buy 2: products need 5, with 3 purchased."
-    #[must_use]
-    pub fn sentence(&self) -> String {
-        let mut reason = self.reason();
-        if let (1.., Some(short), Some(source)) = (self.movable(), self.here.first(), self.spare.first()) {
-            reason += &format!("; {} lacks {}", short.holding.va.name, short.missing());
-            reason += &format!(
-                ", and {} can spare {} of {}",
-                source.holding.va.name,
-                source.spare(),
-                source.holding.license.tag
-            );
-        }
-        if let Some((requests, rule)) = self.rule {
-            let requests = counted(requests, "request", "requests");
-            reason += &format!("; the rule \"{rule}\" has denied or delayed {requests} in the last week");
-        }
-        format!("{}: {reason}.", self.action())
-    }
-
-    /// A rule can name users, so the vendor learns only that there is one.
-    #[must_use]
-    pub fn for_vendor(&self) -> VendorAdvice {
-        let rules = if self.rule.is_some() { "; the customer's own rules have denied or delayed requests" } else { "" };
-        let mut advice = VendorAdvice::default();
-        advice.to_buy = self.to_buy;
-        advice.purchased = self.purchased();
-        advice.reason = format!("{}: {}{rules}.", self.action(), self.reason());
-        advice
-    }
-
-    fn action(&self) -> String {
-        let buy = if self.is_lower_bound() { "buy at least" } else { "buy" };
-        let steps = [(buy, self.to_buy), ("transfer", self.movable()), ("renew", self.to_renew)].into_iter();
-        let steps =
-            Vec::from_iter(steps.filter(|(_, count)| *count > 0).map(|(verb, count)| format!("{verb} {count}")));
-        match steps.join(" and ").split_at_checked(1) {
-            Some((first, rest)) => first.to_uppercase() + rest,
-            None if self.rule.is_some() => "Buy nothing, and check the rules".into(),
-            None if self.is_lower_bound() => "Cannot tell".into(),
-            None => "Buy nothing".into(),
-        }
-    }
-
-    fn reason(&self) -> String {
-        let required = self.required();
-        let requests = self.sum(|one| one.required.requests);
-        let now = self.sum(|one| one.holding.pool.in_use + one.holding.pool.unmet_by_shortage);
-        let mut reason = if requests > 0 {
-            let seats = counted(required, "seat", "seats");
-            let requests = counted(requests, "request", "requests");
-            format!("{seats} would have served {} % of the last {requests} at once", Requirement::PERCENT)
-        } else if required > now {
-            format!("products needed {required} on several days of the last week")
-        } else {
-            format!("products need {required}")
-        };
-        reason += &format!(", with {} purchased", self.purchased());
-        let outlier = self.here.iter().filter_map(|one| one.required.outlier).max();
-        let has_substitutes =
-            self.here.iter().any(|one| one.holding.pool.purchased + one.missing() < one.required.quantity);
-        let remarks = [
-            has_substitutes.then(|| "substitutes cover some".to_owned()),
-            (self.reserved > 0).then(|| format!("idle reservations, now {}, come on top", self.reserved)),
-            (self.ordered > 0).then(|| format!("an order that starts later has {} of them", self.ordered)),
-            (self.to_renew > 0).then(|| format!("a term expires within {} days", Trend::DAYS)),
-            self.is_lower_bound()
-                .then(|| "the records cannot tell how many denied jobs would have overlapped".to_owned()),
-            outlier.map(|count| format!("a single request for {count} is not counted")),
-        ];
-        reason.extend(remarks.into_iter().flatten().map(|remark| format!("; {remark}")));
-        reason
-    }
+/// Whether a floating pool has lately been too small, on too few days for a purchase.
+fn has_open_shortage(position: &Position<'_>) -> bool {
+    /// They outlast a weekend.
+    const RECENT_DAYS: u64 = 4;
+    let (pool, required) = (position.holding.pool, &position.required);
+    let period = if required.is_early { Requirement::DAYS } else { RECENT_DAYS };
+    let is_short = pool.needed() > 0 && position.holding.license.policy.lease_seconds > 0;
+    is_short || required.denials > 0 && required.days_with(pool.purchased + 1, period) > 0
 }
 
 impl Scope<'_> {
@@ -222,11 +225,14 @@ impl Scope<'_> {
     }
 
     fn latest_requester(&self, alert: &Alert, license: &License) -> Option<String> {
+        /// The Overview asks for each alert, and a busy pool has thousands of records.
+        const RECENT_RECORDS: usize = 200;
         if alert.key.kind != AlertKind::LicensesDenied {
             return None;
         }
         let va = self.state.virtual_account_by_name(license.account, alert.key.source.split('/').nth(1)?)?;
-        let unserved = self.state.pool_denials(va.id, license.id).filter(|one| one.outcome != DenialOutcome::Granted);
+        let recent = self.state.pool_denials(va.id, license.id).rev().take(RECENT_RECORDS);
+        let unserved = Vec::from_iter(recent).into_iter().rev().filter(|one| one.outcome != DenialOutcome::Granted);
         unserved.max_by_key(|record| (record.denials > 0, record.last_attempt)).map(super::denials::who)
     }
 }

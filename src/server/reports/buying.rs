@@ -57,6 +57,8 @@ pub struct Position<'a> {
     pub required: Arc<Requirement>,
     /// Purchased minus required, after substitution.
     pub balance: i64,
+    /// The part of that which is not spare: a busier season needs it, or the record is too short to tell.
+    pub(crate) kept: u64,
 }
 
 impl<'a> Position<'a> {
@@ -67,18 +69,31 @@ impl<'a> Position<'a> {
         let state = scope.state;
         let position = |id: &LicenseId| {
             let required = scope.requirement(va.id, *id);
-            let pool = state.pool(va.id, *id).or((required.quantity > 0).then_some(&EMPTY))?;
-            Some(Self { holding: Holding { va, license: state.license(*id)?, pool }, required, balance: 0 })
+            let pool = state.pool(va.id, *id).or((required.quantity + required.denials > 0).then_some(&EMPTY))?;
+            Some(Self { holding: Holding { va, license: state.license(*id)?, pool }, required, balance: 0, kept: 0 })
         };
         let mut all = Vec::from_iter(group.iter().filter_map(position));
         let own = sum(group, &all, Self::own_balance);
         let balances = state.substituted(group, |id| own[&id]).1;
-        all.iter_mut().for_each(|one| one.balance = balances[&one.holding.license.id]);
+        for one in &mut all {
+            one.balance = balances[&one.holding.license.id];
+            let Requirement { quantity, renewal, is_early, .. } = *one.required;
+            let surplus = one.balance.max(0).unsigned_abs();
+            one.kept = if is_early { surplus } else { surplus.min(renewal - quantity) };
+        }
         all
     }
 
     fn own_balance(&self) -> i64 {
-        self.holding.pool.purchased.cast_signed() - self.required.quantity.cast_signed()
+        self.holding.pool.purchased.cast_signed() - (self.required.quantity + self.kept).cast_signed()
+    }
+
+    /// The same with the terms of a later time.
+    fn balance_at(&self, now: Millis, at: Millis) -> i64 {
+        let pool = self.holding.pool;
+        let has_ended = pool.terms.iter().filter_map(|term| term.end).any(|end| now < end && end <= at);
+        let renewal = if has_ended { self.required.renewal } else { 0 };
+        pool.purchased_at(at).cast_signed() - renewal.max(self.required.quantity + self.kept).cast_signed()
     }
 
     #[must_use]
@@ -89,7 +104,7 @@ impl<'a> Position<'a> {
     /// How many a transfer can take.
     #[must_use]
     pub fn spare(&self) -> u64 {
-        self.balance.max(0).unsigned_abs()
+        self.balance.max(0).unsigned_abs() - self.kept
     }
 }
 
@@ -142,7 +157,7 @@ impl<'a> Stock<'a> {
 
     /// The same with today's requirement and the terms of a later time.
     pub fn at(&self, at: Millis) -> Balances {
-        self.together(|one| one.holding.pool.purchased_at(at).cast_signed() - one.required.quantity.cast_signed())
+        self.together(|one| one.balance_at(self.state.meta().expiry, at))
     }
 
     /// When terms start or end in the next `days`.
@@ -152,7 +167,7 @@ impl<'a> Stock<'a> {
 
     /// What to buy for today, for each license of the group.
     pub fn to_buy(&self) -> Counts {
-        let enough = missing(self.state, &self.together(|one| one.balance), &Counts::new());
+        let enough = missing(self.state, &self.together(|one| one.balance - one.kept.cast_signed()), &Counts::new());
         // That has left today's loans as they are. A transfer can end one, so that the lender is spare.
         self.still_needed(&self.together(Position::own_balance), enough)
     }
@@ -200,7 +215,11 @@ impl<'a> Ending<'a> {
         let Holding { va, license, .. } = self.holding;
         let [after, if_renewed] = [0, self.quantity - self.renewed].map(|more| {
             let purchased = |id| state.pool(va.id, id).map_or(0, |pool| pool.purchased_at(self.end));
-            let own = |id| purchased(id).cast_signed() - scope.requirement(va.id, id).quantity.cast_signed();
+            let required = |id| {
+                let Requirement { quantity, renewal, .. } = *scope.requirement(va.id, id);
+                if id == license.id { renewal } else { quantity }
+            };
+            let own = |id| purchased(id).cast_signed() - required(id).cast_signed();
             state
                 .substituted(state.group(&license.id), |id| {
                     own(id) + if id == license.id { more.cast_signed() } else { 0 }

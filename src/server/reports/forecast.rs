@@ -43,8 +43,9 @@ impl<'a> Trend<'a> {
         let days =
             scope.state.usage(vas.into_iter().map(|va| (va, id)), (today + 1).saturating_sub(Self::DAYS)..=today);
         // A full pool hides growth, and a purchase would look like it.
-        let demand = |day: &UsageTotal| {
-            day.peak.max(advice.sum(|one| one.required.daily_peaks.get(&day.day).copied().unwrap_or(0)))
+        let demand = |day: &UsageTotal| match advice.license.policy.lease_seconds {
+            0 => day.peak,
+            _ => advice.sum(|one| one.required.need_on(day.day)),
         };
         let peaks = Vec::from_iter(days.iter().map(demand).skip_while(|peak| *peak == 0));
         let pools = advice.here.iter().map(|one| one.holding.pool).collect();
@@ -120,7 +121,7 @@ impl<'a> Forecast<'a> {
             |advice| Self { trend: Trend::of(scope, &advice, place), advice, to_buy: [0; 2], runs_out: None };
         let mut all = Vec::from_iter(Advice::of_group(&stock).into_iter().map(forecast));
         let expected = expected_balances(&stock, &all);
-        let today: Counts = all.iter().map(|one| (one.advice.license.id, one.advice.to_buy)).collect();
+        let today: Counts = all.iter().map(|one| (one.advice.license.id, one.advice.to_order_now())).collect();
         let bought = [Trend::DAYS, HORIZON].map(|days| {
             let within = expected.range(..=state.now().plus(days * Millis::DAY));
             buy(state, within.map(|(_, balances)| balances).collect(), today.clone())
@@ -137,7 +138,7 @@ impl<'a> Forecast<'a> {
         for one in &mut all {
             let id = one.advice.license.id;
             one.to_buy = bought.each_ref().map(|counts| counts[&id]);
-            one.runs_out = if one.advice.to_buy > 0 { None } else { first_missing.get(&id).copied() };
+            one.runs_out = if one.advice.to_order_now() > 0 { None } else { first_missing.get(&id).copied() };
         }
         all
     }

@@ -47,13 +47,13 @@ fn the_steps_of_a_loop_need_one_seat_and_parallel_jobs_one_each() {
     for step in 0..30 {
         attempt(&mut pool, "ann", &format!("model-{step}"), 1);
     }
-    assert_eq!((pool.state.denials().count(), unmet(&pool), pool.requirement().quantity), (30, 1, 3));
+    assert_eq!((pool.state.denials().count(), unmet(&pool), pool.need()), (30, 1, 3));
     for _ in 0..2 {
         for job in [(); 10].map(|()| pool.start("desk", "")) {
             pool.request(job, "eve", (TAG, 1), false).unwrap();
             pool.end(job);
         }
-        assert_eq!((pool.state.denials().count(), unmet(&pool), pool.requirement().quantity), (40, 11, 13));
+        assert_eq!((pool.state.denials().count(), unmet(&pool), pool.need()), (40, 11, 13));
     }
 }
 
@@ -71,7 +71,7 @@ fn a_wait_that_times_out_and_is_repeated_is_one_request() {
     }
     let [record] = Vec::from_iter(pool.state.denials())[..] else { panic!() };
     assert_eq!((record.outcome, record.waited / Millis::MINUTE), (DenialOutcome::GaveUp, 60));
-    assert_eq!((pool.requirement().quantity, pool.requirement().requests), (2, 2));
+    assert_eq!(pool.need(), 2);
 }
 
 #[test]

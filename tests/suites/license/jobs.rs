@@ -188,7 +188,10 @@ fn jobs_leave_only_sums(jobs: u64) {
     }
     let others = |state: &State| {
         let sums = |key: &RecordKey| matches!(key, RecordKey::Meta | RecordKey::Pool(..) | RecordKey::SeatUse(..));
-        let demand = |key: &RecordKey| matches!(key, RecordKey::DemandTotals(..) | RecordKey::DemandBlock(..));
+        let demand = |key: &RecordKey| {
+            use RecordKey::{DemandBlock, DemandTotals, LastHold, PoolDay};
+            matches!(key, DemandTotals(..) | DemandBlock(..) | PoolDay(..) | LastHold)
+        };
         let without_last_use = |(_, record)| match record {
             Record::Token(token) => Record::Token(Token { last_used: None, ..token }),
             other => other,

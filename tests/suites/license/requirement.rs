@@ -10,16 +10,16 @@ fn the_requirement_is_within_a_seat_of_the_pool_that_a_real_run_needs() {
     let mut wrong = Vec::new();
     for (shape, seed) in Shape::ALL.into_iter().flat_map(|shape| (1..=seeds).map(move |seed| (shape, seed))) {
         let jobs = Jobs::new(shape, seed);
-        let recorded = jobs.run(shape.purchased());
-        let JobPool { state, va, license, .. } = &recorded.pool;
+        let mut recorded = jobs.run(shape.purchased());
         let Requirement { quantity, is_lower_bound, .. } = recorded.pool.requirement();
-        assert!(!recorded.was_enough() && state.check().is_empty(), "{shape:?} {seed}");
+        let JobPool { state, va, license, .. } = &recorded.pool;
+        assert!(state.check().is_empty(), "{shape:?} {seed}");
         assert!(State::from_records(state.records()) == *state);
         assert_eq!(state.hindering_rule(*va, *license).is_some(), shape.rule().is_some(), "{shape:?} {seed}");
         if shape != Shape::SharedLogin {
-            assert_eq!(state.denials().count(), recorded.delayed_jobs(), "one record for each job: {shape:?} {seed}");
+            assert_eq!(state.denials().count(), recorded.delayed_jobs, "one record for each job: {shape:?} {seed}");
         }
-        if shape.rule().is_some() {
+        if shape == Shape::Capped {
             assert!(quantity <= shape.purchased() && !is_lower_bound, "{shape:?} {seed}: {quantity}");
             continue;
         }
@@ -38,18 +38,21 @@ fn the_requirement_is_within_a_seat_of_the_pool_that_a_real_run_needs() {
 #[test]
 fn a_user_who_comes_back_later_needs_one_seat_and_waiters_count_while_they_wait() {
     let mut pool = JobPool::new(2);
+    pool.next_morning();
     hold(&mut pool, "bob", 2);
     for _ in 0..5 {
         attempt(&mut pool, "ann", "", 1);
         pool.pass(Millis::HOUR);
     }
-    assert_eq!(pool.requirement().quantity, 3);
+    assert_eq!(pool.need(), 3);
     for _ in 0..6 {
         let job = pool.start("farm", "");
         pool.request(job, "eve", (TAG, 1), true).unwrap();
         pool.pass(Millis::MINUTE);
     }
-    assert_eq!(pool.requirement().quantity, 9);
+    assert_eq!(pool.need(), 3, "the waiters can still be served in time");
+    pool.pass(SERVED_WITHIN);
+    assert_eq!(pool.need(), 9);
 }
 
 #[test]
@@ -62,31 +65,49 @@ fn a_cap_limits_the_demand_of_its_user_even_if_the_pool_is_full() {
             let job = pool.start("farm", "");
             pool.request(job, "ann", (TAG, 1), waits).unwrap();
         }
-        assert_eq!(pool.requirement().quantity, 5);
+        pool.pass(2 * SERVED_WITHIN);
+        assert_eq!(pool.need(), 5);
     }
 }
 
 #[test]
-fn a_huge_request_counts_only_if_it_is_not_the_only_one() {
-    let mut pool = JobPool::new(20);
+fn a_large_request_counts_from_its_third_day_on_even_if_others_hold_their_seats_for_weeks() {
+    let mut pool = JobPool::new(10);
     hold(&mut pool, "bob", 1);
-    attempt(&mut pool, "ann", "", 1_000);
-    assert_eq!((pool.requirement().quantity, pool.requirement().outlier), (1, Some(1_000)));
-    pool.pass(Millis::DAY);
-    attempt(&mut pool, "ann", "", 1_000);
-    assert_eq!((pool.requirement().quantity, pool.requirement().outlier), (1_001, None));
+    for required in [1, 1, 65] {
+        (0..5).for_each(|_| pool.next_morning());
+        attempt(&mut pool, "ann", "", 64);
+        (0..3).for_each(|_| pool.next_morning());
+        assert_eq!(pool.requirement().quantity, required);
+    }
+}
+
+#[test]
+fn a_product_that_keeps_asking_needs_its_seat_each_day() {
+    let mut pool = JobPool::new(1);
+    hold(&mut pool, "bob", 1);
+    let job = pool.start("desk", "");
+    for _ in 0..6 * 24 * 60 {
+        pool.request(job, "ann", (TAG, 1), false).unwrap();
+        pool.pass(Millis::MINUTE);
+        if pool.now % Millis::HOUR < Millis::MINUTE {
+            pool.summarize();
+        }
+    }
+    assert_eq!(pool.requirement().daily, [2; 7]);
 }
 
 #[test]
 fn a_license_and_its_substitute_that_peak_at_different_times_share_their_seats() {
     let mut pool = JobPool::new(4);
     pool.sell(vec![JobPool::seats(TAG, 4), Entitlement { covered_by: vec![TAG.into()], ..JobPool::seats("LITE", 0) }]);
-    for seats in [(TAG, 4), ("LITE", 4), ("LITE", 5)] {
+    for seats in [(TAG, 4), ("LITE", 4), ("LITE", 5)].repeat(3) {
+        pool.next_morning();
         let job = pool.start("desk", "");
         pool.request(job, "ann", seats, false);
         pool.pass(Millis::MINUTE);
         pool.end(job);
-        pool.pass(Millis::HOUR);
+        pool.summarize();
     }
     let account = pool.state.virtual_account(pool.va).unwrap().account;
     let lite = pool.state.requirement(pool.va, pool.state.license_by_tag(account, "LITE").unwrap());
@@ -119,9 +140,10 @@ fn what_a_cap_has_held_back_is_demand_once_the_cap_is_raised() {
             let job = pool.start("farm", "");
             pool.request(job, "ann", (TAG, 1), waits);
         }
+        pool.pass(2 * SERVED_WITHIN);
         for (cap, required) in [(Some(2), 2), (Some(4), 4), (None, 6)] {
             pool.rule(RuleKind::Cap, "*", cap);
-            assert_eq!(pool.requirement().quantity, required, "{cap:?}");
+            assert_eq!(pool.need(), required, "{cap:?}");
         }
     }
 }
@@ -136,6 +158,5 @@ fn a_job_that_lacks_one_license_also_needs_its_others() {
         pool.end(job);
         pool.pass(5_000);
     }
-    let Requirement { quantity, requests, is_lower_bound, .. } = pool.requirement();
-    assert_eq!((quantity, requests, is_lower_bound), (6, 6, true));
+    assert_eq!(pool.need(), 6);
 }

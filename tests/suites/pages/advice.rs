@@ -64,10 +64,10 @@ async fn all_places_show_the_same_advice_for_each_workload() {
         let required = pool.requirement().quantity;
         let to_buy = required.saturating_sub(shape.purchased());
         let sentence = match shape {
-            Shape::Capped | Shape::Reserved => format!("Buy nothing, and check the rules: {required} seat"),
+            Shape::Capped => format!("Buy nothing, and check the rules: you needed {required} seat"),
             Shape::SharedLogin if to_buy == 0 => "Cannot tell".to_owned(),
             Shape::SharedLogin => format!("Buy at least {to_buy}:"),
-            _ => format!("Buy {to_buy}: {required} seats"),
+            _ => format!("Buy {to_buy}: you needed {required} seats or more on"),
         };
         let scene = Scene::of(&pool).await;
         for path in ["/", "/reports/order-list", "/reports/forecast", "/alerts", &scene.page] {
@@ -78,7 +78,7 @@ async fn all_places_show_the_same_advice_for_each_workload() {
         let for_vendor = Advice::of(&Scope::of_server(&pool.state), &license).for_vendor();
         assert!(
             for_vendor.to_buy == to_buy
-                && for_vendor.reason.starts_with(&sentence)
+                && for_vendor.reason.starts_with(&sentence.replace("you", "products"))
                 && !for_vendor.reason.contains("chief")
         );
 
@@ -93,6 +93,108 @@ async fn all_places_show_the_same_advice_for_each_workload() {
         pool.sell(vec![JobPool::seats(TAG, shape.purchased() + to_buy)]);
         assert_eq!(Advice::of(&Scope::of_server(&pool.state), &license).to_buy, 0, "{shape:?}");
     }
+}
+
+/// A pool whose one term has begun today.
+fn subscribed(seats: u64, days: u64) -> JobPool {
+    let mut pool = JobPool::new(0);
+    let start = Millis(pool.now / Millis::DAY * Millis::DAY);
+    let term =
+        Term { quantity: seats, start, end: Some(start.plus(days * Millis::DAY)), ..fixtures::rig::perpetual(0) };
+    pool.sell(vec![Entitlement { terms: vec![term], ..JobPool::seats(TAG, 0) }]);
+    pool
+}
+
+/// What to buy and to renew, and the sentence.
+fn advice(pool: &mut JobPool) -> (u64, u64, String) {
+    pool.summarize();
+    let advice = Advice::of(&Scope::of_server(&pool.state), pool.state.license(pool.license).unwrap());
+    (advice.to_buy, advice.to_renew, advice.sentence())
+}
+
+#[test]
+fn a_renewal_remembers_the_semester_also_after_the_term_has_expired() {
+    let mut pool = subscribed(10, 100);
+    for day in 1..=63 {
+        pool.next_morning();
+        pool.work(if day <= 22 { 9 } else { 1 });
+    }
+    let sentence = "Renew 9: you needed 9 seats or more on 22 days of this term, with 10 purchased; a term expires \
+                    within 90 days.";
+    assert_eq!(advice(&mut pool), (0, 9, sentence.into()));
+    (0..42).for_each(|_| pool.next_morning());
+    let sentence = "Renew 9: a term expired after 2025-09-22, and products stop on 2025-12-22; you needed 9 seats or more \
+                    on 22 days of this term, with 0 purchased.";
+    assert_eq!(advice(&mut pool), (0, 9, sentence.into()));
+}
+
+#[test]
+fn a_short_record_lowers_no_renewal() {
+    let mut pool = subscribed(10, 60);
+    pool.work(2);
+    let sentence = "Renew 10: you needed up to 2 seats in 1 day of use, with 10 purchased; a term expires within 90 days; \
+                    it is too early to tell whether fewer will do.";
+    assert_eq!(advice(&mut pool), (0, 10, sentence.into()));
+}
+
+#[test]
+fn idle_reservations_are_renewed() {
+    let mut pool = subscribed(10, 60);
+    pool.rule(RuleKind::Reserve, "chief", Some(6));
+    for _ in 0..8 {
+        pool.next_morning();
+        pool.work(3);
+    }
+    assert_eq!(advice(&mut pool).1, 9);
+}
+
+#[test]
+fn a_shortage_is_a_fact_at_first_and_a_purchase_on_its_third_day() {
+    let mut pool = JobPool::new(4);
+    let sentences = [
+        "Too early to tell: 2 requests were denied today; you needed up to 6 seats in 1 day of use, with 4 purchased.",
+        "Too early to tell: 4 requests were denied in the last 30 days; you needed up to 6 seats in 2 days of use",
+        "Buy 2: 6 requests were denied in the last 30 days; you needed 6 seats or more on 3 of the last 30 days",
+    ];
+    for sentence in sentences {
+        pool.next_morning();
+        pool.work(6);
+        assert!(advice(&mut pool).2.starts_with(sentence), "{:?}", advice(&mut pool));
+        assert_eq!(Advice::all(&Scope::of_server(&pool.state)).len(), 1);
+    }
+}
+
+#[test]
+fn seats_are_spare_only_after_a_record_and_beyond_the_busy_season() {
+    let spare = |pool: &mut JobPool| {
+        pool.summarize();
+        let advice = Advice::of(&Scope::of_server(&pool.state), pool.state.license(pool.license).unwrap());
+        advice.here[0].spare()
+    };
+    let mut pool = JobPool::new(10);
+    for (users, days, expected) in [(7, 4, 0), (7, 1, 3), (1, 60, 3)] {
+        for _ in 0..days {
+            pool.next_morning();
+            pool.work(users);
+        }
+        assert_eq!(spare(&mut pool), expected, "{users} users for {days} days");
+    }
+}
+
+#[test]
+fn seats_that_have_moved_with_their_users_are_not_missing() {
+    let mut pool = JobPool::new(10);
+    for _ in 0..6 {
+        pool.next_morning();
+        pool.work(9);
+    }
+    pool.next_morning();
+    let account = pool.state.accounts().next().unwrap().id;
+    let Outcome::Created(lab) = pool.run(Command::CreateVirtualAccount { account, name: "Lab".into() }) else {
+        panic!()
+    };
+    pool.run(Command::transfer(pool.license, [pool.va, VirtualAccountId(lab)], 8, None));
+    assert_eq!((advice(&mut pool).0, Advice::all(&Scope::of_server(&pool.state)).len()), (0, 0));
 }
 
 #[test]

@@ -12,6 +12,7 @@ mod inputs;
 mod licensing;
 mod live;
 mod navigation;
+mod overview;
 mod privacy;
 mod rules;
 mod seat_history;
@@ -114,7 +115,7 @@ const ACKNOWLEDGE: &str = "/alerts?kind=insufficient-licenses&source=TEST/TEST2/
 
 /// A CSV row without the advice in words, which `advice.rs` tests.
 fn without_sentence(row: &str) -> String {
-    let end = ["Buy", "Renew", "Transfer"].iter().find_map(|verb| row.find(&format!(",\"{verb} ")));
+    let end = ["Buy", "Renew", "Transfer", "Too"].iter().find_map(|verb| row.find(&format!(",\"{verb} ")));
     row[..end.unwrap_or(row.len())].to_owned()
 }
 

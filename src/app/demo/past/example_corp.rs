@@ -67,7 +67,7 @@ impl ExampleCorp {
         let user = User::new(ADMINISTRATOR.into(), Role::SystemAdministrator, passwords::seal(&sealer, &hash), false);
         let (_, mut first) = founder::first_commands(&config, &identity, user, past.step())?;
         let settings =
-            Settings { host_common_name: VIP.to_string(), vendor_root: past.root.pem(), ..Settings::default() };
+            Settings { host_common_name: VIP.to_string(), vendor_root: past.root.pem(), ..Settings::of_new_server() };
         first.push(Command::SetSettings { settings });
         first.push(Command::ShareDemand { vendor: license::VendorId::FIRST, is_shared: true });
         let server = Server::found(past, sealer, first, SMART_ACCOUNT, ACCOUNT).await?;

@@ -5,7 +5,7 @@
 
 use super::records::Sequel;
 use super::{DemandEntry, DemandKey, DemandKind, DenialOutcome, DenialReason, DenialRecord};
-use crate::allocation::RuleTarget;
+use crate::allocation::{RuleTarget, adjust};
 use crate::basics::{DENIAL_MEMORY, Denial, InstanceId, LicenseId, Millis, Reason, RefusedLicense, VirtualAccountId};
 use crate::products::Instance;
 use crate::state::State;
@@ -20,10 +20,26 @@ pub(crate) struct Denials {
     asking: OrdSet<(InstanceId, u64)>,
     /// Those with [`Sequel::NextStart`], under both keys.
     ended: OrdSet<(VirtualAccountId, u64, Millis, u64)>,
+    /// For each pool and day of the last attempt: the records that each rule has caused, and the ambiguous denials.
+    pub by_rule: OrdMap<(VirtualAccountId, LicenseId, u64, String), u64>,
+    pub ambiguous: OrdMap<(VirtualAccountId, LicenseId, u64), u64>,
 }
 
 impl Denials {
+    /// Changes how often a record is counted, from `before` to `after`.
+    fn count(&mut self, record: &DenialRecord, before: u64, after: u64) {
+        let Some(license) = record.license else { return };
+        let day = record.last_attempt.0 / Millis::DAY;
+        if let Some(rule) = &record.rule {
+            adjust(&mut self.by_rule, (record.va, license, day, rule.clone()), before, after);
+        }
+        if record.is_ambiguous && record.reason.is_shortage() {
+            adjust(&mut self.ambiguous, (record.va, license, day), before * record.denials, after * record.denials);
+        }
+    }
+
     pub fn add(&mut self, record: &DenialRecord) {
+        self.count(record, 0, 1);
         self.by_pool.entry((record.va, record.license)).or_default().insert(record.number);
         match record.sequel {
             Sequel::None => {}
@@ -35,6 +51,7 @@ impl Denials {
     }
 
     pub fn remove(&mut self, record: &DenialRecord) {
+        self.count(record, 1, 0);
         let pool = (record.va, record.license);
         let numbers = self.by_pool.entry(pool).or_default();
         numbers.remove(&record.number);
@@ -228,6 +245,13 @@ impl State {
         }
     }
 
+    /// The reserved seats that stay idle if an instance takes `count` more.
+    pub(crate) fn idle_reserved(&self, instance: &Instance, license: LicenseId, count: u64) -> u32 {
+        let Some(reservations) = self.reservations_with(instance, license) else { return 0 };
+        let unused = reservations.unused(instance);
+        u32::try_from(unused.others + unused.own.saturating_sub(count)).unwrap_or(u32::MAX)
+    }
+
     /// An entry for the present moment, without a count. See [`DemandEntry::holder`] for `series`.
     pub(crate) fn demand_entry(
         &self,
@@ -249,6 +273,7 @@ impl State {
             origin: 0,
             user_cap: (0, 0),
             shared_cap: (0, 0),
+            idle_reserved: 0,
         };
         if !self.has_denial_records() || matches!(kind, DemandKind::Released | DemandKind::Waited) {
             return entry;

@@ -15,6 +15,16 @@ pub(crate) const MAX_DENIALS: usize = 100_000;
 pub const PARALLEL_STARTS: u64 = 500;
 /// The entries in a block of the demand log. Each new entry copies its block.
 pub(crate) const DEMAND_BLOCK: usize = 32;
-/// The blocks of one pool, for about 20,000 requests, and of all pools: about 55 MB. The oldest make room.
-pub(crate) const MAX_DEMAND_BLOCKS_PER_POOL: usize = 1_600;
+/// A block is closed after this time, so that its first entries can expire.
+pub(crate) const LONGEST_BLOCK: u64 = 7 * Millis::DAY;
+/// The blocks of one pool, for about 200,000 requests with their holds, and of all pools: about 115 MB.
+pub(crate) const MAX_DEMAND_BLOCKS_PER_POOL: usize = 16_000;
 pub(crate) const MAX_DEMAND_BLOCKS: usize = 30_000;
+/// The summaries of all pools and days: about 70 MB. The oldest make room.
+pub(crate) const MAX_POOL_DAYS: usize = 200_000;
+/// The groups with their own sum in a summary. The others are summed as `*`.
+pub(crate) const MAX_GROUPS_PER_DAY: usize = 250;
+/// The needs in one command.
+pub const MAX_NEEDS: usize = 1_000;
+/// A job that chose to queue counts as served if it starts within this time.
+pub const SERVED_WITHIN: u64 = 15 * Millis::MINUTE;

@@ -1,21 +1,28 @@
 //! What products wanted and did not get. Under a hard limit, the use never shows that a pool is too small. So each
 //! denial is recorded, and counts as unmet demand while somebody still needs the license. A retry must not count twice
-//! (`denials.rs`). The demand log has each request, so that `requirement.rs` can tell what pool would have served them.
+//! (`denials.rs`). The demand log has each request, so that `needs.rs` can tell what pool would have served a day.
+//! That goes into the day's summary, and `requirement.rs` is a statistic of these.
 
 mod apply;
 mod denials;
+mod holds;
 mod limits;
+mod needs;
 mod records;
 mod requirement;
+mod summaries;
 pub mod workload;
 
 pub(crate) use denials::Denials;
-pub use limits::{MAX_DENIALS_PER_POOL, PARALLEL_STARTS};
+pub use holds::{Hold, HoldEnding, HoldNote, LastHold};
+pub use limits::{MAX_DENIALS_PER_POOL, MAX_NEEDS, PARALLEL_STARTS, SERVED_WITHIN};
+pub use needs::NeedInputs;
 pub use records::{
     DemandBlock, DemandEntry, DemandKind, DemandTotals, DenialOutcome, DenialReason, DenialRecord, Requester,
     UnmetDemand,
 };
 pub use requirement::Requirement;
+pub use summaries::{DayNeed, HOURS, Need, PoolDay};
 
 use crate::allocation::fold;
 use crate::basics::{Cause, Denial, LOCKOUT_MEMORY, LicenseId, Millis, PoolKey, RefusedLicense, VirtualAccountId};
@@ -42,6 +49,8 @@ pub(crate) struct Demands {
     /// With each missing count and its requester.
     shared: OrdSet<(Sharers, u64, String)>,
     pub blocks: OrdMap<PoolKey, OrdSet<u64>>,
+    /// The summaries by their day.
+    pub days: OrdSet<(u64, VirtualAccountId, LicenseId)>,
 }
 
 impl Demands {
@@ -51,6 +60,7 @@ impl Demands {
         for block in state.demand_blocks.values() {
             index.blocks.entry((block.va, block.license)).or_default().insert(block.number);
         }
+        index.days = state.pool_days.keys().map(|&(va, license, day)| (day, va, license)).collect();
         index
     }
 
@@ -182,8 +192,16 @@ impl State {
         va: VirtualAccountId,
         license: LicenseId,
     ) -> impl DoubleEndedIterator<Item = &DemandEntry> {
+        self.pool_blocks(va, license).flat_map(|block| &block.entries)
+    }
+
+    pub(crate) fn pool_blocks(
+        &self,
+        va: VirtualAccountId,
+        license: LicenseId,
+    ) -> impl DoubleEndedIterator<Item = &DemandBlock> {
         let numbers = self.index.demands.blocks.get(&(va, license)).into_iter().flatten();
-        numbers.filter_map(|number| self.demand_blocks.get(number)).flat_map(|block| &block.entries)
+        numbers.filter_map(|number| self.demand_blocks.row(number))
     }
 
     /// Why too few licenses were free, as products receive it: `expired`, `suspended`, `not-purchased`, `busy` or `other`.

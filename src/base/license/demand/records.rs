@@ -1,5 +1,6 @@
 //! What products needed and did not get, the records of denials and waits, and the demand log.
 
+use super::Hold;
 use crate::basics::{Denial, InstanceId, LicenseId, Millis, Reason, TokenId, VirtualAccountId, names};
 use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
@@ -45,6 +46,8 @@ pub struct DemandTotals {
     /// The waits that have ended, and their sum in milliseconds.
     pub waits: u64,
     pub waited: u64,
+    /// The time of the last entry or hold that was removed from the demand log.
+    pub(crate) holds_missing_until: Option<Millis>,
 }
 
 /// A part of the demand log of a pool.
@@ -56,6 +59,23 @@ pub struct DemandBlock {
     pub va: VirtualAccountId,
     pub license: LicenseId,
     pub entries: Vec<DemandEntry>,
+    /// The holds that ended during these entries.
+    pub holds: Vec<Hold>,
+}
+
+impl DemandBlock {
+    fn times(&self) -> impl Iterator<Item = Millis> {
+        let entries = self.entries.first().into_iter().chain(self.entries.last()).map(|entry| entry.at);
+        entries.chain(self.holds.first().into_iter().chain(self.holds.last()).map(|hold| hold.end))
+    }
+
+    pub(crate) fn first_time(&self) -> Millis {
+        self.times().min().unwrap_or_default()
+    }
+
+    pub(crate) fn last_time(&self) -> Millis {
+        self.times().max().unwrap_or_default()
+    }
 }
 
 /// An entry of the demand log.
@@ -75,6 +95,8 @@ pub struct DemandEntry {
     /// The cap of the user, and the lowest other cap: a hash of the target, and the count. The hash 0 means none.
     pub(crate) user_cap: (u32, u32),
     pub(crate) shared_cap: (u32, u32),
+    /// The reserved seats that were idle once the request had its own. 0 before data version 10.
+    pub(crate) idle_reserved: u32,
 }
 
 /// What a [`DemandEntry`] records.

@@ -2,42 +2,85 @@
 
 use super::limits::LONGEST_START;
 use super::records::Sequel;
-use super::workload::Workload;
 use crate::basics::{LicenseId, Millis, VirtualAccountId};
-use crate::pools::{Pool, UsageDay};
+use crate::history::HISTORY_DAYS;
+use crate::pools::{Pool, UsageTotal};
 use crate::state::State;
 use crate::terms::License;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The last week must be served as well as the whole period, or the quiet weeks before a rollout would hide it.
-const RECENT_DAYS: u64 = 7;
+/// The days that count for a license without a lease, and for the effect of a rule.
+const WEEK: u64 = 7;
+const YEAR: u64 = 365;
 
 /// What the products of a virtual account need of a license, whatever is purchased.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Requirement {
+    /// For floating seats, what was needed on [`Self::BUY_DAYS`] of the last [`Self::DAYS`]. With a short record, it is
+    /// at least the highest need that the purchase has covered.
     pub quantity: u64,
-    /// How many requests were replayed. 0 if the quantity does not come from a replay.
-    pub requests: u64,
+    /// What is needed once a term has ended. At least `quantity`.
+    pub renewal: u64,
     /// The records cannot tell how many more are needed.
     pub is_lower_bound: bool,
-    /// The count of a single huge request that was ignored.
-    pub outlier: Option<u64>,
-    /// For floating seats: the highest demand of each day since the Unix epoch that has a recorded request.
-    pub daily_peaks: BTreeMap<u64, u64>,
+    /// The record is too short to call any license spare.
+    pub is_early: bool,
+    /// For floating seats: the need of each day from `first_day` until today, beyond what substitutes are needed for.
+    pub daily: Vec<u64>,
+    pub first_day: u64,
+    /// The days, up to today, from which `renewal` is taken. 0 unless the license is floating.
+    pub renewal_period: u64,
+    /// All recorded days of that period are in the term that expires.
+    pub is_of_term: bool,
+    /// The requests that met a shortage in the last [`Self::DAYS`], and today.
+    pub denials: u64,
+    pub denials_today: u64,
 }
 
 impl Requirement {
-    /// A pool of floating seats is large enough if it serves this share of the requests at once.
-    pub const PERCENT: u64 = 99;
-    /// The days that are replayed.
+    /// A purchase looks back this many days, and covers the need of [`Self::BUY_DAYS`] of them. One wild day can fall
+    /// on two days in UTC, and must not count.
     pub const DAYS: u64 = 30;
+    pub const BUY_DAYS: usize = 3;
+    /// A renewal covers the need of this many days. A record with as many days of use is no longer short.
+    pub const RENEWAL_DAYS: usize = 5;
+
+    /// On how many of the last `period` days at least `seats` were needed.
+    #[must_use]
+    pub fn days_with(&self, seats: u64, period: u64) -> usize {
+        last(&self.daily, period).iter().filter(|need| **need >= seats).count()
+    }
+
+    /// 0 for a day without a record.
+    #[must_use]
+    pub fn need_on(&self, day: u64) -> u64 {
+        let index = day.checked_sub(self.first_day);
+        index.and_then(|index| self.daily.get(index as usize)).copied().unwrap_or(0)
+    }
+}
+
+fn last(daily: &[u64], days: u64) -> &[u64] {
+    &daily[daily.len().saturating_sub(days as usize)..]
+}
+
+/// The highest quantity that was needed on at least `days` days.
+fn needed_on(days: usize, daily: &[u64]) -> u64 {
+    if daily.len() < days {
+        return 0;
+    }
+    *daily.to_vec().select_nth_unstable_by_key(days - 1, |need| Reverse(*need)).1
+}
+
+/// A license that is seldom used must not be renewed as if it were never used, so half of its days of use are enough.
+fn needed_for_renewal(daily: &[u64]) -> u64 {
+    let days_of_use = daily.iter().filter(|need| **need > 0).count();
+    needed_on(days_of_use.div_ceil(2).clamp(1, Requirement::RENEWAL_DAYS), daily)
 }
 
 impl State {
-    /// The licenses of which a virtual account may need more than it has, or that rules have kept from somebody. This
-    /// replays nothing.
+    /// The licenses of which a virtual account may need more than it has, or that rules have kept from somebody.
     #[must_use]
     pub fn strained_licenses(&self, va: VirtualAccountId) -> BTreeSet<LicenseId> {
         let short = self.pools(va).filter(|pool| pool.shortages > 0 || pool.needed() > 0 || pool.expired().is_some());
@@ -49,85 +92,124 @@ impl State {
             .collect()
     }
 
-    /// For floating seats, this replays up to 20,000 requests many times.
     #[must_use]
     pub fn requirement(&self, va: VirtualAccountId, license: &License) -> Requirement {
-        if license.policy.lease_seconds == 0 {
-            let now = self.pool(va, license.id).map_or(0, |pool| pool.in_use + pool.unmet_by_shortage);
-            return Requirement { quantity: now.max(self.recurring_peak(va, license.id)), ..Requirement::default() };
+        if license.policy.lease_seconds > 0 {
+            return self.floating_requirement(va, license.id);
         }
-        let mut licenses = self.lenders(license.id);
-        licenses.retain(|id| self.license(*id).is_some_and(|lender| lender.policy.lease_seconds > 0));
+        let now = self.pool(va, license.id).map_or(0, |pool| pool.in_use + pool.unmet_by_shortage);
+        let quantity = now.max(self.recurring_peak(va, license.id));
+        Requirement { quantity, renewal: quantity, ..Requirement::default() }
+    }
+
+    /// The floating licenses that can stand in for this one.
+    pub(crate) fn floating_lenders(&self, license: LicenseId) -> Vec<LicenseId> {
+        let mut lenders = self.lenders(license);
+        lenders.retain(|id| self.license(*id).is_some_and(|lender| lender.policy.lease_seconds > 0));
+        lenders
+    }
+
+    fn floating_requirement(&self, va: VirtualAccountId, license: LicenseId) -> Requirement {
+        let (today, pool) = (self.today(), self.pool(va, license));
+        let days_of_term = pool.and_then(|pool| self.days_of_expiring_term(pool)).unwrap_or(0);
+        let renewal_period = days_of_term.clamp(YEAR, HISTORY_DAYS);
+        let [joint, of_lenders] = self.daily_needs(va, license, (today + 1).saturating_sub(renewal_period));
         // A license and its substitutes seldom peak together, so it needs only what it adds to their joint pool.
-        let of_lenders = if licenses.is_empty() { Requirement::default() } else { self.replayed(va, &licenses) };
-        licenses.push(license.id);
-        let mut requirement = self.replayed(va, &licenses);
-        requirement.quantity = requirement.quantity.saturating_sub(of_lenders.quantity);
-        for (day, peak) in &mut requirement.daily_peaks {
-            *peak = peak.saturating_sub(of_lenders.daily_peaks.get(day).copied().unwrap_or(0));
-        }
-        requirement.is_lower_bound |=
-            self.ambiguous_denials(va, license.id) * 100 > requirement.requests * (100 - Requirement::PERCENT);
-        requirement
-    }
-
-    fn days_ago(&self, days: u64) -> Millis {
-        Millis(self.now().0.saturating_sub(days * Millis::DAY))
-    }
-
-    /// The requirement of these floating licenses as one pool.
-    fn replayed(&self, va: VirtualAccountId, licenses: &[LicenseId]) -> Requirement {
-        let since = self.days_ago(Requirement::DAYS);
-        let mut workload = Workload::of_licenses(self, va, licenses, since..Millis(u64::MAX));
-        let requests = workload.delays().count() as u64;
-        // Without any run, the run times are unknown.
-        let is_lower_bound = requests > 0 && workload.delays().all(|delay| delay.is_none());
-        let pools = || licenses.iter().filter_map(|id| self.pool(va, *id));
-        let purchased: u64 = pools().map(|pool| pool.purchased).sum();
-        let has_lacked = match purchased {
-            0 => workload.delays().next_back() == Some(None),
-            _ => workload.delays().any(|delay| delay != Some(0)),
+        let beyond_lenders = |statistic: fn(&[u64]) -> u64, period| {
+            statistic(last(&joint, period)).saturating_sub(statistic(last(&of_lenders, period)))
         };
-        let mut quantity = workload.smallest_pool(Requirement::PERCENT);
-        workload.period.start = self.days_ago(RECENT_DAYS).0;
-        quantity = quantity.max(workload.smallest_pool(Requirement::PERCENT));
-        // The seats may have moved to another virtual account together with their users.
-        if !has_lacked && !pools().any(|pool| self.was_short(pool, since)) {
-            quantity = quantity.min(purchased);
+        let for_purchase = |daily: &[u64]| needed_on(Requirement::BUY_DAYS, daily);
+        let taken_by_lenders = for_purchase(last(&of_lenders, Requirement::DAYS));
+        let daily = Vec::from_iter(joint.iter().map(|need| need.saturating_sub(taken_by_lenders)));
+        let days_of_use = joint.iter().filter(|need| **need > 0).count();
+        let days_before_use = joint.iter().position(|need| *need > 0).unwrap_or(0);
+        let is_early =
+            days_of_use < Requirement::RENEWAL_DAYS && joint.len() - days_before_use < Requirement::DAYS as usize;
+
+        let held = pool.map_or(0, Pool::held);
+        let has_expired = pool.is_some_and(|pool| held > pool.purchased);
+        let mut quantity = beyond_lenders(for_purchase, Requirement::DAYS);
+        let mut renewal = quantity.max(beyond_lenders(needed_for_renewal, renewal_period));
+        if is_early {
+            let highest = beyond_lenders(|daily| needed_on(1, daily), renewal_period);
+            quantity = quantity.max(if has_expired && highest > 0 { held } else { highest.min(held) });
+            renewal = quantity;
+        } else if has_expired {
+            // The renewal is overdue, perhaps in a quiet month.
+            quantity = renewal.min(held).max(quantity);
         }
-        // Such a request is in the log only once, however long its product keeps asking.
-        let standing = self.unmet_demands(va).filter(|demand| {
-            let is_old_shortage = demand.is_standing && demand.reason.is_shortage() && demand.since < since;
-            is_old_shortage && demand.shared_by.is_none() && demand.license.is_some_and(|id| licenses.contains(&id))
-        });
-        let now = pools().map(|pool| pool.in_use).chain(standing.map(|demand| demand.missing)).sum();
+        let denials = |days: u64| -> u64 {
+            self.pool_days(va, license, (today + 1).saturating_sub(days)..=today).map(|summary| summary.denials).sum()
+        };
         Requirement {
-            quantity: quantity.max(now),
-            requests,
-            is_lower_bound,
-            outlier: workload.outlier,
-            daily_peaks: workload.daily_peaks(),
+            quantity,
+            renewal,
+            is_lower_bound: self.ambiguous_days(va, license) >= Requirement::BUY_DAYS,
+            is_early,
+            is_of_term: daily.len() as u64 <= days_of_term,
+            first_day: today + 1 - daily.len() as u64,
+            daily,
+            renewal_period,
+            denials: denials(Requirement::DAYS),
+            denials_today: denials(1),
         }
     }
 
-    fn was_short(&self, pool: &Pool, since: Millis) -> bool {
-        let is_short = |day: &UsageDay| day.day >= since.0 / Millis::DAY && day.lowest < 0;
-        pool.expired().is_some() || self.usage_days(pool.va, pool.license).iter().any(is_short)
+    /// The days since the start of the term that expires next, or has just expired.
+    fn days_of_expiring_term(&self, pool: &Pool) -> Option<u64> {
+        let next_end = || pool.ends().filter(|end| *end > self.now()).min();
+        let end = pool.expired().map(|(end, _)| end).or_else(next_end)?;
+        let start = pool.ending_at(end).map(|term| term.start).min()?;
+        Some((self.today() + 1).saturating_sub(start.0 / Millis::DAY))
     }
 
-    /// The denials since the last purchase that were taken for retries, but may have been further jobs.
-    fn ambiguous_denials(&self, va: VirtualAccountId, license: LicenseId) -> u64 {
+    /// The need of each day from the first recorded one until today: with the substitutes, and of the substitutes.
+    fn daily_needs(&self, va: VirtualAccountId, license: LicenseId, since: u64) -> [Vec<u64>; 2] {
+        let today = self.today();
+        let lenders = self.floating_lenders(license);
+        let all = || lenders.iter().copied().chain([license]);
+        let usage = self.usage(all().map(|id| (va, id)), since..=today);
+        let lenders_usage = self.usage(lenders.iter().map(|id| (va, *id)), since..=today);
+        let held: u64 = all().filter_map(|id| self.pool(va, id)).map(Pool::held).sum();
+        let mut summaries = self.pool_days(va, license, since..=today).peekable();
+        let first_summary = summaries.peek().map(|summary| summary.day);
+        let first = first_summary.into_iter().chain(usage.first().map(|total| total.day)).min().unwrap_or(today);
+        let on = |totals: &[UsageTotal], day: u64| totals.get(day.checked_sub(totals.first()?.day)? as usize).copied();
+
+        let needs = (first..=today).map(|day| {
+            let summary = summaries.next_if(|summary| summary.day == day);
+            let total = on(&usage, day);
+            let peak = total.map(|total| total.peak).or_else(|| summary?.peak()).unwrap_or(0);
+            let lenders_peak = on(&lenders_usage, day).map_or(0, |total| total.peak);
+            let (seats, of_lenders) = match summary.and_then(|summary| summary.need) {
+                // Today's waits are not over, and the use may have risen since the calculation.
+                Some(need) if day == today && lenders.is_empty() => (need.seats.max(peak), 0),
+                Some(need) => (need.seats, need.of_substitutes),
+                None => (peak, lenders_peak),
+            };
+            // Seats that have left this virtual account may have taken their users along. Those who stay are denied.
+            let gone = total.map_or(0, |total| total.purchased.min(seats).saturating_sub(held));
+            (seats - gone, of_lenders.min(seats - gone))
+        });
+        let (joint, of_lenders) = needs.unzip();
+        [joint, of_lenders]
+    }
+
+    /// The recent days since the last purchase on which over 1 % of the requests were denials that were taken for
+    /// retries, but may have been further jobs.
+    fn ambiguous_days(&self, va: VirtualAccountId, license: LicenseId) -> usize {
         let terms = self.pool(va, license).into_iter().flat_map(|pool| &pool.terms);
-        let starts = terms.filter(|term| term.in_force(self.now())).map(|term| term.start);
-        let since = starts.fold(self.days_ago(Requirement::DAYS), Millis::max);
-        let recent = self.pool_denials(va, license).filter(|record| record.last_attempt >= since);
-        recent.filter(|record| record.is_ambiguous && record.reason.is_shortage()).map(|record| record.denials).sum()
+        let starts = terms.filter(|term| term.in_force(self.now())).map(|term| term.start.0 / Millis::DAY);
+        let first = starts.fold((self.today() + 1).saturating_sub(Requirement::DAYS), u64::max);
+        let summaries = self.pool_days(va, license, first..=self.today());
+        let ambiguous = |day| self.index.denials.ambiguous.get(&(va, license, day)).copied().unwrap_or(0);
+        summaries.filter(|summary| ambiguous(summary.day) * 100 > summary.grants + summary.denials).count()
     }
 
     /// Products that return a license without a lease each evening still need it. This is the highest such demand on
     /// two days of the last week, because a single peak can be the replacement of a device.
     fn recurring_peak(&self, va: VirtualAccountId, license: LicenseId) -> u64 {
-        let since = self.days_ago(RECENT_DAYS);
+        let since = Millis(self.now().0.saturating_sub(WEEK * Millis::DAY));
         let Some(pool) = self.pool(va, license) else { return 0 };
         let mut peaks = BTreeMap::new();
         let mut at_midnight = 0;
@@ -154,12 +236,11 @@ impl State {
     /// The allocation rule in force that has denied or delayed the most requests in the last week, with their number.
     #[must_use]
     pub fn hindering_rule(&self, va: VirtualAccountId, license: LicenseId) -> Option<(u64, &str)> {
-        let since = self.days_ago(RECENT_DAYS);
+        let first = (va, license, self.today().saturating_sub(WEEK), Default::default());
+        let days = self.index.denials.by_rule.range(first..);
         let mut counts = BTreeMap::<&str, u64>::new();
-        for record in self.pool_denials(va, license).filter(|record| record.lasted_until(self.now()) >= since) {
-            if let Some(rule) = &record.rule {
-                *counts.entry(rule).or_default() += 1;
-            }
+        for ((.., rule), count) in days.take_while(|(key, _)| (key.0, key.1) == (va, license)) {
+            *counts.entry(rule).or_default() += count;
         }
         let mut rules = Vec::from_iter(counts.into_iter().map(|(rule, count)| (count, rule)));
         rules.sort_unstable();

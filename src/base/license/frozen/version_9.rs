@@ -1,8 +1,11 @@
 //! The rules that data version 10 has replaced.
 
 use super::version_8;
-use crate::basics::{AccountId, LicenseId, Millis, VirtualAccountId};
+use crate::allocation::SeatRule;
+use crate::basics::{AccountId, LicenseId, Millis, PoolKey, VirtualAccountId};
 use crate::pools::Pool;
+use crate::products::Instance;
+use crate::seats::Seat;
 use crate::state::{Apply, State};
 use crate::terms::{License, RENEWAL_GAP, Term, normal};
 use std::cmp::Reverse;
@@ -148,4 +151,29 @@ pub fn shortage_by_term(state: &State, account: AccountId, pool: &Pool) -> u64 {
     let lost: u64 = ended.map(|term| term.quantity.saturating_sub(renewed_elsewhere(term))).sum();
     let new: u64 = terms(pool.va).filter(|term| (since..=now).contains(&term.start)).map(|term| term.quantity).sum();
     lost.saturating_sub(new).min(pool.shortage())
+}
+
+pub const MAX_SEAT_SUMS: usize = 100_000;
+
+/// Any change sums all seats with a lease. Borrowed seats count for nothing.
+pub fn sum_seats(apply: &mut Apply<'_>, old: &Instance, new: &mut Instance) {
+    let same = |rule| old.name_for(rule) == new.name_for(rule);
+    let unchanged = (old.va, &old.usage, &old.seats) == (new.va, &new.usage, &new.seats);
+    if !apply.state.has_orders() || unchanged && same(SeatRule::Cap) && same(SeatRule::Reservation) {
+        return;
+    }
+    old.leased().for_each(|seat| apply.sum_seat(old, seat));
+    new.seats = new.seats.iter().map(|seat| Seat { summed: apply.now, ..*seat }).collect();
+}
+
+/// The demand log of a pool is short, and a busy pool pushes out the others.
+pub fn surplus_block(state: &State, pool: PoolKey) -> Option<u64> {
+    let own = state.index.demands.blocks.get(&pool)?;
+    if own.len() > 1_600 {
+        own.get_min().copied()
+    } else if state.demand_blocks.len() > 30_000 {
+        state.demand_blocks.keys().next().copied()
+    } else {
+        None
+    }
 }

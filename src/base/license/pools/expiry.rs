@@ -75,6 +75,13 @@ impl State {
         lapses.filter(|lapse| lapse.end == end).map(|lapse| lapse.stop.0 - end.0).min().unwrap_or(grace)
     }
 
+    /// The last end of a term that has left fewer licenses, and when the grace period after it is over.
+    #[must_use]
+    pub fn last_expiry(&self, pool: &Pool) -> Option<(Millis, Millis)> {
+        let (end, _) = pool.expired()?;
+        Some((end, end.plus(self.grace_after(pool, end, self.grace_of(pool)))))
+    }
+
     /// Whether the vendor has made an end final.
     pub(crate) fn is_final(&self, pool: &Pool, end: Millis) -> bool {
         self.license(pool.license).is_some_and(|license| pool.ending_at(end).any(|term| license.is_final(term)))

@@ -93,7 +93,10 @@ impl State {
     /// The end of the term that has caused the part of a shortage which is no [`Excess`].
     fn shortage_lapse(&self, pool: &Pool) -> Option<Lapse> {
         let excess = pool.excess.map_or(0, |excess| excess.quantity);
-        let license = self.license(pool.license).filter(|_| excess < pool.shortage())?;
+        if excess >= pool.shortage() {
+            return None;
+        }
+        let license = self.license(pool.license)?;
         match self.cover(pool.va, license, pool.in_use.saturating_sub(excess), OverUse::Refuse) {
             Cover::Until(lapse) => Some(lapse),
             Cover::Never | Cover::Always => None,

@@ -137,6 +137,12 @@ impl Pool {
         self.past_losses(LICENSES_EXPIRED_SHOWN).max()
     }
 
+    /// The purchased quantity, with the licenses that have [`Self::expired`] and may still be renewed.
+    #[must_use]
+    pub fn held(&self) -> u64 {
+        self.purchased + self.past_losses(LICENSES_EXPIRED_SHOWN).map(|(_, fewer)| fewer).max().unwrap_or(0)
+    }
+
     /// The ends up to `now` that the pool learns of when `terms` replace its own.
     pub(crate) fn learned_ends(&self, terms: &[Term], now: Millis) -> impl Iterator<Item = Millis> {
         let is_cut = |end| self.ending_at(end).next().is_none() && quantity_at(terms, end) < self.purchased_at(end);

@@ -31,18 +31,18 @@ impl Apply<'_> {
         if !is_bulk && self.before.0 / 1_000 == self.now.0 / 1_000 || !self.state.has_privacy_choices() {
             return;
         }
+        if self.state.meta.clock_ahead > 0 || self.state.meta.resuming {
+            return;
+        }
         let Some(kept_since) = self.state.names_kept_since() else { return };
         let stored = self.state.name_sweep.as_deref().copied();
         let mut sweep = match stored {
             Some(sweep) if sweep.next.is_some() || sweep.kept_since == kept_since => sweep,
             _ => NameSweep { kept_since, next: Some(PastKey::FIRST) },
         };
-        // Erasing cannot be undone, so it waits until the time is certain.
-        if !self.state.meta.spares() {
-            let rows = if is_bulk { SWEPT_IN_BULK } else { SWEPT_PER_SECOND };
-            // With the present period, so that a longer one protects names at once.
-            sweep.next = sweep.next.and_then(|from| self.sweep_names(from, &Eraser::Before(kept_since), rows));
-        }
+        let rows = if is_bulk { SWEPT_IN_BULK } else { SWEPT_PER_SECOND };
+        // With the present period, so that a longer one protects names at once.
+        sweep.next = sweep.next.and_then(|from| self.sweep_names(from, &Eraser::Before(kept_since), rows));
         if stored != Some(sweep) {
             *self.state.name_sweep.edit(self.changes) = Some(Arc::new(sweep));
         }

@@ -36,6 +36,8 @@ impl State {
     /// The time before which past records lose their names. It is the start of a day (UTC).
     pub(crate) fn names_kept_since(&self) -> Option<Millis> {
         let days = self.settings().name_retention_days()?;
-        Some(Millis((self.meta.expiry.0 / Millis::DAY).saturating_sub(days) * Millis::DAY))
+        // Erasing cannot be undone, and a node can start with a wrong clock.
+        let certain = if self.meta.spares() { self.meta.left_at.min(self.meta.expiry) } else { self.meta.expiry };
+        Some(Millis((certain.0 / Millis::DAY).saturating_sub(days) * Millis::DAY))
     }
 }

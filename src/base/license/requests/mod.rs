@@ -133,7 +133,8 @@ impl State {
                 // The time until a product may enforce does not run while only others over-use the license.
                 let own = instance.over_used(pool) > 0;
                 let out = if own { out } else { out.max(pool.others_complied.min(self.now())) };
-                let restricts = match self.license(*license).map(|license| &license.policy).filter(|_| !own) {
+                let policy = if own { None } else { self.license(*license).map(|license| &license.policy) };
+                let restricts = match policy {
                     None => out.plus(ENFORCE_AFTER),
                     Some(policy) if policy.over_use == OverUse::Allow => self.shortage_stop(pool, out),
                     // Those that are not paid for lose the license. A short grace must not restrict the others.

@@ -17,6 +17,8 @@ use crate::pools::Pool;
 use crate::products::Instance;
 use crate::state::{Index, State};
 use crate::terms::{License, OverUse};
+use smol_str::SmolStr;
+use std::ops::Range;
 
 impl State {
     /// Why an instance cannot take `needed` more, if there is more to say than that all are in use.
@@ -103,6 +105,43 @@ impl State {
         let pool = (va, license, Millis(0), InstanceId(0))..(va, license, Millis(u64::MAX), InstanceId(0));
         let leasing = self.index.seats.range(pool).map(|(.., id)| *id);
         leasing.chain(self.index.holdings.borrowed.instances(va, license)).filter_map(|id| self.instance(id))
+    }
+
+    /// Whether a seat is in the history and the sums. A license that is not floating can be borrowed, too.
+    pub(crate) fn is_floating(&self, seat: &Seat) -> bool {
+        seat.until.is_none() || self.license(seat.license).is_some_and(|license| license.policy.lease_seconds > 0)
+    }
+
+    /// The floating seats in use in a pool, each with its holder and whether it is borrowed.
+    pub(crate) fn floating_seats(
+        &self,
+        va: VirtualAccountId,
+        license: LicenseId,
+    ) -> impl Iterator<Item = (&Instance, &Seat, bool)> {
+        let removed = self.unreturned.rows().filter(move |kept| kept.product.va == va);
+        let holders = self.pool_holders(va, license).map(|holder| (holder, false));
+        holders.chain(removed.map(|kept| (&kept.product, kept.held_back))).filter_map(move |(holder, is_held_back)| {
+            let seat = holder.seat(license).filter(|seat| self.is_floating(seat))?;
+            Some((holder, seat, seat.until.is_some() && !is_held_back))
+        })
+    }
+
+    /// The time of a pool's running holds in `period`. It is in no stored sum yet.
+    pub fn running_use(
+        &self,
+        va: VirtualAccountId,
+        license: LicenseId,
+        period: Range<Millis>,
+    ) -> impl Iterator<Item = (&Instance, SeatUse)> {
+        self.floating_seats(va, license).map(move |(holder, seat, _)| (holder, holder.unsummed(seat, period.clone())))
+    }
+
+    /// The groups that the seat-hours of a product count for. A product in no group has one empty name.
+    #[must_use]
+    pub fn group_names(&self, instance: &Instance) -> Vec<SmolStr> {
+        let groups = instance.holder.iter().flat_map(|holder| &holder.groups);
+        let names = Vec::from_iter(groups.filter_map(|id| Some(self.allocation_group(*id)?.name.as_str().into())));
+        if names.is_empty() { vec![SmolStr::default()] } else { names }
     }
 
     /// How many licenses the products of an account have borrowed. Nobody can take them back.

@@ -21,6 +21,11 @@ pub struct Seat {
 }
 
 impl Seat {
+    /// The start of the hold, which is in no stored sum yet.
+    pub(crate) fn counted_from(&self) -> Millis {
+        self.since.max(self.summed)
+    }
+
     /// The longest time, in seconds, for which a silent product may think that it has the seat.
     pub(crate) const fn believed(&self) -> u64 {
         if self.unconfirmed { AUTHORIZATION_LIFE / 1_000 } else { self.lease_seconds }
@@ -98,7 +103,7 @@ impl Instance {
     /// The use of a seat in `period` that is in no stored sum yet.
     #[must_use]
     pub fn unsummed(&self, seat: &Seat, period: std::ops::Range<Millis>) -> SeatUse {
-        let from = seat.since.max(seat.summed).max(period.start).0;
+        let from = seat.counted_from().max(period.start).0;
         let held = period.end.0.saturating_sub(from).saturating_mul(self.count(seat.license));
         SeatUse { held, ..self.no_use(seat.license, from / Millis::DAY) }
     }

@@ -2,11 +2,13 @@
 
 use super::{Changes, RecordKey, State};
 use crate::basics::{FEW, InstanceId, LicenseId, Millis, Refusal, VirtualAccountId};
+use crate::demand::HoldEnding;
 use crate::products::Registered;
 use crate::requests::Authorization;
 use crate::terms::TermEnds;
 use serde::{Deserialize, Serialize};
 use smallvec::SmallVec;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The result of [`crate::State::apply`]. It is the same on every replica.
@@ -58,6 +60,8 @@ pub(crate) struct Apply<'a> {
     pub is_transfer: bool,
     /// The grace periods that the open alerts still name, of licenses whose policy has just changed.
     pub former_graces: Vec<(LicenseId, u64)>,
+    /// See [`Apply::expect_ending`].
+    pub hold_endings: BTreeMap<(InstanceId, LicenseId), HoldEnding>,
     /// See [`crate::Command::WithTermEnds`].
     pub term_ends: TermEnds,
     /// See [`crate::Command::WithLostSyncs`].
@@ -87,6 +91,7 @@ impl<'a> Apply<'a> {
             taken: Vec::new(),
             is_transfer: false,
             former_graces: Vec::new(),
+            hold_endings: BTreeMap::new(),
             term_ends: TermEnds::new(),
             lost_after: None,
             source: None,

@@ -81,7 +81,7 @@ pub fn first_commands(
     now: Millis,
 ) -> anyhow::Result<(String, Vec<Command>)> {
     let server_uid = hex::encode(random::bytes::<16>());
-    let settings = Settings { host_common_name: config.public_address(), ..Settings::default() };
+    let settings = Settings { host_common_name: config.public_address(), ..Settings::of_new_server() };
     let commands = vec![
         Command::Initialize { server_uid: server_uid.clone(), administrator },
         Command::UseDataVersion { version: license::DATA_VERSION },

@@ -6,6 +6,7 @@ mod backups;
 mod bypasses;
 mod deadlines;
 mod denials;
+mod needs;
 pub(crate) mod notices;
 mod thresholds;
 
@@ -28,6 +29,7 @@ impl Service {
             self.send_notices(),
             self.watch_thresholds(),
             self.watch_denials(),
+            self.summarize_needs(),
             self.watch_deadlines(),
             self.back_up_daily(),
             self.watch_directory()

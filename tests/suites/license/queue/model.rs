@@ -333,10 +333,14 @@ impl Run {
     fn play(&mut self) -> Checked {
         (0..STEPS).try_for_each(|_| self.step())?;
         self.farm.check_indexes();
-        let state = &self.farm.server.state;
-        let required = (0..LICENSES).map(|n| state.requirement(self.farm.server.vas[0], self.farm.license(n)).quantity);
-        let in_use = (0..LICENSES).filter_map(|n| self.farm.pool(n)).map(|pool| pool.in_use);
-        never(required.sum::<u64>() < in_use.sum(), "less is required than is in use")?;
+        let new_needs = |state: &State| {
+            Vec::from_iter(state.need_inputs().flat_map(|((va, license), _)| state.new_needs(va, license)))
+        };
+        let needs = new_needs(&self.farm.server.state);
+        if !needs.is_empty() {
+            self.farm.run(Command::NoteNeeds { needs });
+        }
+        never(!new_needs(&self.farm.server.state).is_empty(), "a need is recorded again and again")?;
         self.serve_all_under_load()?;
         self.farm.server.now += Millis::HOUR;
         self.farm.run(Command::PassTime);

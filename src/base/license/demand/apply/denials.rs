@@ -140,6 +140,7 @@ impl Apply<'_> {
         if is_granted {
             record.outcome = DenialOutcome::Granted;
             record.waited = self.now.0 - record.at.0;
+            self.note_hold_wait(instance.id, license, record.waited);
         }
         record.is_ambiguous |= self.is_ambiguous(instance, &record);
         self.remove_demand(&record.demand_key());

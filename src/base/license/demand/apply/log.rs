@@ -2,8 +2,9 @@
 
 use crate::allocation::differences;
 use crate::basics::{LicenseId, PoolKey};
-use crate::demand::limits::{DEMAND_BLOCK, MAX_DEMAND_BLOCKS, MAX_DEMAND_BLOCKS_PER_POOL};
-use crate::demand::{DemandBlock, DemandEntry, DemandKind};
+use crate::demand::limits::{DEMAND_BLOCK, LONGEST_BLOCK, MAX_DEMAND_BLOCKS, MAX_DEMAND_BLOCKS_PER_POOL};
+use crate::demand::{DemandBlock, DemandEntry, DemandKind, Hold};
+use crate::frozen::version_9;
 use crate::products::Instance;
 use crate::queue::WaitPart;
 use crate::state::{Apply, State};
@@ -17,7 +18,8 @@ impl Apply<'_> {
             let taken = if would_wait { DemandKind::TakenOrWaiting } else { DemandKind::Taken };
             let kind = if after > before { taken } else { DemandKind::Released };
             let entry = self.state.demand_entry(instance, license, kind, None, self.address());
-            self.log_demand((instance.va, license), DemandEntry { count: after.abs_diff(before), ..entry });
+            self.log_demand(instance, license, DemandEntry { count: after.abs_diff(before), ..entry });
+            self.sum_use((instance.va, license), before, after);
         }
     }
 
@@ -30,7 +32,14 @@ impl Apply<'_> {
             let kind = if lacking > 0 { DemandKind::GaveUp } else { DemandKind::Waited };
             let series = if lacking > 0 { self.record_giving_up(instance, part.license) } else { None };
             let entry = self.state.demand_entry(instance, part.license, kind, series, self.address());
-            self.log_demand((instance.va, part.license), DemandEntry { count: lacking, waited, ..entry });
+            self.log_demand(instance, part.license, DemandEntry { count: lacking, waited, ..entry });
+            if let Some(summary) = self.todays_summary((instance.va, part.license)) {
+                summary.waits += 1;
+                summary.waited = summary.waited.saturating_add(waited);
+            }
+            if lacking == 0 {
+                self.note_hold_wait(instance.id, part.license, waited);
+            }
         }
     }
 
@@ -43,7 +52,7 @@ impl Apply<'_> {
         series: Option<u64>,
     ) {
         let entry = self.state.demand_entry(instance, license, kind, series, self.address());
-        self.log_demand((instance.va, license), DemandEntry { count, ..entry });
+        self.log_demand(instance, license, DemandEntry { count, ..entry });
     }
 
     /// Links each license of which an instance has more than `before` to a series of denials.
@@ -58,39 +67,74 @@ impl Apply<'_> {
         for (license, had, has) in differences(before, &instance.usage).filter(|(_, had, has)| has > had) {
             let entry = self.state.demand_entry(instance, license, kind, Some(series), self.address());
             let count = if is_demand { has - had } else { 0 };
-            self.log_demand((instance.va, license), DemandEntry { count, ..entry });
+            self.log_demand(instance, license, DemandEntry { count, ..entry });
         }
     }
 
-    fn log_demand(&mut self, pool: PoolKey, entry: DemandEntry) {
-        let number = self.open_block(pool);
+    fn log_demand(&mut self, instance: &Instance, license: LicenseId, mut entry: DemandEntry) {
+        entry.at = self.now;
+        if self.state.has_seat_history() && entry.count > 0 && entry.kind != DemandKind::Released {
+            entry.idle_reserved = self.state.idle_reserved(instance, license, entry.count);
+        }
+        let number = self.open_block((instance.va, license));
         if let Some(block) = self.state.demand_blocks.edit(&number, self.changes) {
             block.entries.reserve_exact(1);
-            block.entries.push(DemandEntry { at: self.now, ..entry });
+            block.entries.push(entry);
         }
     }
 
-    /// The block of a pool's log that has room for an entry.
-    fn open_block(&mut self, pool @ (va, license): PoolKey) -> u64 {
-        let State { demand_blocks: blocks, index, .. } = &mut *self.state;
-        let newest = index.demands.blocks.get(&pool).and_then(|numbers| blocks.get(numbers.get_max()?));
-        if let Some(block) = newest.filter(|block| block.entries.len() < DEMAND_BLOCK) {
-            return block.number;
+    pub(super) fn log_hold(&mut self, pool: PoolKey, hold: Hold) {
+        let number = self.open_block(pool);
+        if let Some(block) = self.state.demand_blocks.edit(&number, self.changes) {
+            block.holds.reserve_exact(1);
+            block.holds.push(hold);
         }
+    }
+
+    /// The block of a pool's log that has room for an entry or a hold.
+    fn open_block(&mut self, pool @ (va, license): PoolKey) -> u64 {
+        if let Some(block) = self.state.pool_blocks(va, license).next_back() {
+            let is_old = self.state.has_seat_history() && block.first_time().plus(LONGEST_BLOCK) < self.now;
+            if block.entries.len().max(block.holds.len()) < DEMAND_BLOCK && !is_old {
+                return block.number;
+            }
+        }
+        let State { demand_blocks: blocks, index, .. } = &mut *self.state;
         let number = blocks.get_max().map_or(0, |(last, _)| last + 1);
-        blocks.put(DemandBlock { number, va, license, entries: Vec::new() }, self.changes);
-        let numbers = index.demands.blocks.entry(pool).or_default();
-        numbers.insert(number);
-        let own_oldest = numbers.get_min().filter(|_| numbers.len() > MAX_DEMAND_BLOCKS_PER_POOL);
-        if let Some(&oldest) = own_oldest.or(blocks.keys().next().filter(|_| blocks.len() > MAX_DEMAND_BLOCKS)) {
+        blocks.put(DemandBlock { number, va, license, entries: Vec::new(), holds: Vec::new() }, self.changes);
+        index.demands.blocks.entry(pool).or_default().insert(number);
+        if let Some(oldest) = self.surplus_block(pool) {
             self.remove_block(oldest);
         }
         number
     }
 
+    /// The block that makes room for a new one of this pool.
+    fn surplus_block(&self, pool: PoolKey) -> Option<u64> {
+        if !self.state.has_seat_history() {
+            return version_9::surplus_block(self.state, pool);
+        }
+        let logs = &self.state.index.demands.blocks;
+        let own = logs.get(&pool)?;
+        let is_full = self.state.demand_blocks.len() > MAX_DEMAND_BLOCKS;
+        // A busy pool must not push out the history of the quiet ones.
+        let limit = if is_full { (MAX_DEMAND_BLOCKS / logs.len()).max(1) } else { MAX_DEMAND_BLOCKS_PER_POOL };
+        if own.len() > limit.min(MAX_DEMAND_BLOCKS_PER_POOL) {
+            own.get_min().copied()
+        } else if is_full {
+            let others = logs.iter().filter(|(other, _)| **other != pool).map(|(_, numbers)| numbers);
+            others.max_by_key(|numbers| numbers.len())?.get_min().copied()
+        } else {
+            None
+        }
+    }
+
     pub fn remove_block(&mut self, number: u64) {
         let Some(block) = self.state.demand_blocks.remove(&number, self.changes) else { return };
         let pool = (block.va, block.license);
+        if self.state.has_seat_history() && self.state.virtual_account(block.va).is_some() {
+            self.totals(pool).holds_missing_until = Some(block.last_time());
+        }
         let index = &mut self.state.index.demands.blocks;
         let rest = index.remove(&pool).map(|numbers| numbers.without(&number));
         index.extend(rest.filter(|rest| !rest.is_empty()).map(|rest| (pool, rest)));

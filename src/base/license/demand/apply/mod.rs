@@ -1,7 +1,9 @@
 //! Records unmet demand, and what the vendor learns of it.
 
 mod denials;
+mod holds;
 mod log;
+mod summaries;
 
 use super::denials::printable;
 use super::limits::{LONGEST_START, MAX_UNMET_DEMANDS};
@@ -29,7 +31,7 @@ impl Apply<'_> {
     ) {
         for demand in self.demands_by(instance) {
             let denied = refused.iter().find(|denied| printable(&denied.tag) == demand.tag());
-            let has_got_more = demand.license.is_some_and(|license| {
+            let has_got_more = self.demanded_license(&demand).is_some_and(|license| {
                 let had = before.iter().find(|(id, _)| *id == license).map_or(0, |(_, count)| *count);
                 instance.count(license) > had
             });
@@ -51,6 +53,14 @@ impl Apply<'_> {
             let is_demand = record.reason.is_shortage() && record.denials == 1;
             self.log_about_taken(instance, before, DemandKind::Incomplete, record.series, is_demand);
         }
+    }
+
+    /// A tag that was unknown may have been purchased since.
+    fn demanded_license(&self, demand: &UnmetDemand) -> Option<LicenseId> {
+        if demand.license.is_some() || !self.state.has_seat_history() {
+            return demand.license;
+        }
+        Some(self.state.license_by_tag(self.state.virtual_account(demand.va)?.account, demand.tag())?.id)
     }
 
     /// The license of a denial, and how many are missing. `None` if the denial is no unmet demand.
@@ -91,6 +101,11 @@ impl Apply<'_> {
         let Some((license, missing)) = self.store_demand(instance, denied, key) else { return };
         if record.denials == 1 {
             self.totals((instance.va, license)).denials += 1;
+            if denied.reason.is_shortage()
+                && let Some(summary) = self.todays_summary((instance.va, license))
+            {
+                summary.denials += 1;
+            }
         }
         let kind = match denied.reason {
             _ if has_waited || is_logged => return,
@@ -234,13 +249,16 @@ impl Apply<'_> {
         self.state.demand_totals.edit_or((va, license), new, self.changes)
     }
 
-    /// Removes all records about the demand of a virtual account.
+    /// Removes the records about the demand of a virtual account, except its history.
     pub fn drop_demand(&mut self, va: VirtualAccountId) {
         for key in Vec::from_iter(self.state.unmet_demands(va).map(UnmetDemand::full_key)) {
             self.remove_demand(&key);
         }
         for license in Vec::from_iter(self.state.demand_totals(va).map(|totals| totals.license)) {
             self.state.demand_totals.remove(&(va, license), self.changes);
+        }
+        if self.state.has_seat_history() {
+            return;
         }
         let logs = self.state.index.demands.blocks.range((va, LicenseId(0))..=(va, LicenseId(u64::MAX)));
         for number in Vec::from_iter(logs.flat_map(|(_, numbers)| numbers).copied()) {

@@ -1,7 +1,6 @@
 //! Infers what the recorded requests would have done in a pool without a limit.
 
 use super::Request;
-use crate::basics::DENIAL_MEMORY;
 use crate::demand::PARALLEL_STARTS;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
@@ -11,10 +10,10 @@ pub(crate) const HANDOVER: u64 = 2_000;
 /// With this many runs, the run times of a user say more than those of the pool.
 const OWN_RUNS: usize = 3;
 
-/// Completes the requests of one pool, and sorts them by arrival.
-pub(crate) fn complete_requests(requests: &mut Vec<Request>, now: u64) {
+/// Completes the requests of one pool, and sorts them by arrival. If none has run, each lasts for `unknown_run`.
+pub(crate) fn complete_requests(requests: &mut Vec<Request>, now: u64, unknown_run: u64) {
     requests.sort_by_key(|request| request.arrival);
-    guess_run_times(requests, now);
+    guess_run_times(requests, now, unknown_run);
     link_steps(requests);
     for level in 0..2 {
         obey_caps(requests, level, now);
@@ -24,13 +23,12 @@ pub(crate) fn complete_requests(requests: &mut Vec<Request>, now: u64) {
 
 /// A request that was never served gets the run time of a recent one. Requests that follow each other take different
 /// ones, so that one long run does not stand for a whole batch.
-fn guess_run_times(requests: &mut [Request], now: u64) {
+fn guess_run_times(requests: &mut [Request], now: u64, unknown_run: u64) {
     /// The run times so far, and how many were used since the last.
     #[derive(Default)]
     struct Runs(Vec<u64>, usize);
     let run_time = |request: &Request| Some(request.run_time().unwrap_or(now.saturating_sub(request.start?) + 1));
-    // If nothing has ever run, only requests that come close together are known to overlap.
-    let first = requests.iter().find_map(run_time).unwrap_or(DENIAL_MEMORY);
+    let first = requests.iter().find_map(run_time).unwrap_or(unknown_run);
     let mut of_pool = Runs::default();
     let mut of_origin = BTreeMap::<u32, Runs>::new();
     for request in requests {

@@ -1,19 +1,17 @@
 //! The recorded requests of a pool, and their replay with another number of seats. `docs/demand.md` has the limits.
 
 mod inference;
+mod need;
 mod reader;
 
-use crate::basics::{LicenseId, Millis, VirtualAccountId};
+use crate::basics::{DENIAL_MEMORY, LicenseId, Millis, VirtualAccountId};
 use crate::pools::Pool;
 use crate::state::State;
 use inference::complete_requests;
 use reader::Reader;
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BinaryHeap, VecDeque};
+use std::collections::{BinaryHeap, VecDeque};
 use std::ops::Range;
-
-/// A single denied request for this many times the pool is more likely a typing error than demand.
-const OUTLIER_FACTOR: u64 = 10;
 
 /// A request for seats. Times are milliseconds.
 #[derive(Clone, Debug, Default)]
@@ -22,6 +20,10 @@ struct Request {
     count: u64,
     /// How long it waits at most.
     patience: u64,
+    /// It chose to wait in the queue. A request that was denied and retried did not.
+    queues: bool,
+    /// See [`crate::DemandEntry::idle_reserved`].
+    idle_reserved: u64,
     /// When it was served.
     start: Option<u64>,
     /// How many seats it gave back how long after that. It holds the rest to the end.
@@ -64,10 +66,8 @@ pub struct Workload {
     initial: u64,
     initial_releases: Vec<(u64, u64)>,
     /// Only requests that arrive in it are counted.
-    pub(crate) period: Range<u64>,
+    period: Range<u64>,
     now: u64,
-    /// The count of a request in the period that was left out; see [`OUTLIER_FACTOR`].
-    pub(crate) outlier: Option<u64>,
 }
 
 /// What a pool of some size does with a workload.
@@ -98,48 +98,23 @@ impl Workload {
         period: Range<Millis>,
     ) -> Self {
         let mut workload = Self { period: period.start.0..period.end.0, now: state.now().0, ..Self::default() };
+        // The requests of the day before occupy seats, too.
+        let since = Millis(period.start.0.saturating_sub(Millis::DAY));
         for license in licenses {
-            let Reader { mut requests, initial, initial_releases, .. } = Reader::of(state, va, *license);
-            complete_requests(&mut requests, workload.now);
+            let Reader { mut requests, initial, initial_releases, .. } = Reader::of(state, va, *license, since);
+            // If nothing has ever run, only requests that come close together are known to overlap.
+            let unknown_run = if initial > 0 { Millis::DAY } else { DENIAL_MEMORY };
+            complete_requests(&mut requests, workload.now, unknown_run);
             workload.requests.extend(requests);
             workload.initial += initial;
             workload.initial_releases.extend(initial_releases);
         }
         workload.requests.sort_by_key(|request| request.arrival);
-        workload.remove_outlier(licenses.iter().filter_map(|id| state.pool(va, *id)).map(|pool| pool.purchased).sum());
         workload
     }
 
-    fn remove_outlier(&mut self, purchased: u64) {
-        let is_huge =
-            |request: &Request| purchased > 0 && request.start.is_none() && request.count >= OUTLIER_FACTOR * purchased;
-        let counts = Vec::from_iter(self.counted().filter(|request| is_huge(request)).map(|request| request.count));
-        if counts.len() <= 1 {
-            self.outlier = counts.first().copied();
-            self.requests.retain(|request| !is_huge(request));
-        }
-    }
-
-    fn counted(&self) -> impl DoubleEndedIterator<Item = &Request> {
+    fn counted(&self) -> impl Iterator<Item = &Request> {
         self.requests.iter().filter(|request| self.period.contains(&request.arrival))
-    }
-
-    /// For each request that is counted, oldest first: how long it really waited. `None` if it was not served.
-    pub(crate) fn delays(&self) -> impl DoubleEndedIterator<Item = Option<u64>> {
-        self.counted().map(|request| Some(request.start? - request.arrival))
-    }
-
-    /// The highest use in a pool without a limit, for each day with a request.
-    pub(crate) fn daily_peaks(&self) -> BTreeMap<u64, u64> {
-        let mut replay = Replay::new(self, u64::MAX);
-        let mut peaks = BTreeMap::new();
-        for request in self.requests.iter() {
-            replay.advance(request.arrival);
-            replay.serve(request, request.arrival);
-            let peak = peaks.entry(request.arrival / Millis::DAY).or_default();
-            *peak = replay.in_use.max(*peak);
-        }
-        peaks
     }
 
     /// The arrival of the first request that is counted. `None` if there is none.

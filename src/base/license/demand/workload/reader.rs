@@ -3,7 +3,7 @@
 use super::Request;
 use super::inference::HANDOVER;
 use crate::allocation::{RuleKind, RuleTarget};
-use crate::basics::{DENIAL_MEMORY, LicenseId, VirtualAccountId};
+use crate::basics::{DENIAL_MEMORY, LicenseId, Millis, VirtualAccountId};
 use crate::demand::{DemandEntry, DemandKind};
 use crate::state::State;
 use std::collections::{BTreeMap, BTreeSet};
@@ -31,8 +31,9 @@ pub(crate) struct Reader {
 }
 
 impl Reader {
-    pub fn of(state: &State, va: VirtualAccountId, license: LicenseId) -> Self {
-        let log = || state.demand_log(va, license);
+    pub fn of(state: &State, va: VirtualAccountId, license: LicenseId, since: Millis) -> Self {
+        let newest_first = Vec::from_iter(state.demand_log(va, license).rev().take_while(|entry| entry.at >= since));
+        let log = || newest_first.iter().rev().copied();
         let sum = |kinds: &[DemandKind]| -> u64 {
             log().filter(|entry| kinds.contains(&entry.kind)).map(|entry| entry.count).sum()
         };
@@ -47,7 +48,8 @@ impl Reader {
         for (waiter, count, since) in state.queue(va, license) {
             let record = state.open_denials(waiter.id).find(|record| record.license == Some(license));
             let entry = state.demand_entry(waiter, license, DemandKind::GaveUp, record.map(|one| one.series), "");
-            reader.add_wait(&DemandEntry { count, ..entry }, since.0, u64::MAX);
+            let idle_reserved = state.idle_reserved(waiter, license, count);
+            reader.add_wait(&DemandEntry { count, idle_reserved, ..entry }, since.0, u64::MAX);
         }
         reader.requests.retain(|request| request.count > 0);
         reader
@@ -55,9 +57,17 @@ impl Reader {
 
     fn add(&mut self, entry: &DemandEntry, arrival: u64, patience: u64, start: Option<u64>) {
         self.replace_abandoned(entry.origin, arrival);
-        let DemandEntry { count, origin, .. } = *entry;
-        let caps = self.present_caps(entry);
-        self.requests.push(Request { arrival, count, patience, start, origin, caps, ..Request::default() });
+        self.requests.push(Request {
+            arrival,
+            count: entry.count,
+            patience,
+            queues: patience > 0,
+            idle_reserved: entry.idle_reserved.into(),
+            start,
+            origin: entry.origin,
+            caps: self.present_caps(entry),
+            ..Request::default()
+        });
     }
 
     /// A cap whose count no rule has any more was changed or removed. The nearest count in force stands for it.
@@ -133,6 +143,7 @@ impl Reader {
         {
             served.arrival = served.arrival.min(denied.arrival);
             served.patience = u64::MAX;
+            served.queues = denied.queues;
             // A job that settles for fewer seats still lacks the rest.
             denied.count = denied.count.saturating_sub(served.count);
             denied.superseded = None;
@@ -165,6 +176,7 @@ impl Reader {
                 if let Some(request) = newest.filter(|request| request.start == Some(at)) {
                     request.arrival = request.arrival.min(at.saturating_sub(waited));
                     request.patience = request.patience.max(waited);
+                    request.queues = true;
                 }
             }
             DemandKind::Retried => self.merge_retry(holder, at),

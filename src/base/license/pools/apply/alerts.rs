@@ -77,7 +77,7 @@ impl Apply<'_> {
             (Severity::Major, end, words, action)
         });
         for either in ENDED {
-            self.alert_pool(either, pool, about.filter(|_| either == kind));
+            self.alert_pool(either, pool, if either == kind { about } else { None });
         }
         if is_open
             && is_news

@@ -148,7 +148,7 @@ impl Apply<'_> {
             quantity = shortage.min(quantity + shortage.saturating_sub(before));
         } else if shortage > before {
             // The ends that have caused this shortage explain it even if their grace period is over by now.
-            let earlier = pool.out_of_compliance_since.filter(|_| before > quantity);
+            let earlier = if before > quantity { pool.out_of_compliance_since } else { None };
             let ends = self.learned_ends(va, license).chain(earlier);
             let just_before = ends.map(|end| Millis(end.0.saturating_sub(1)));
             let unexplained = self.state.unexplained(pool, just_before.fold(self.state.meta.expiry, Millis::min));

@@ -12,6 +12,7 @@ use crate::alerts::{AlertKey, AlertKind};
 use crate::basics::{
     AccountId, InstanceId, MAX_MESSAGE, MAX_TEXT, Millis, Rare, Reason, Refusal, VirtualAccountId, at, inputs, refuse,
 };
+use crate::demand::HoldEnding;
 use crate::history::{Severity, Subject};
 use crate::seats::Claim;
 use crate::state::{Apply, Done, Outcome};
@@ -111,7 +112,9 @@ impl Apply<'_> {
 
     /// Stores a changed instance. Its virtual account must not change.
     pub fn put_instance(&mut self, mut instance: Instance) {
-        if self.state.index.seat_holders.contains_key(&instance.id)
+        let has_leases = self.state.index.seat_holders.contains_key(&instance.id);
+        let has_seats = || self.state.instance(instance.id).is_some_and(|old| !old.seats.is_empty());
+        if (has_leases || self.state.has_seat_history() && has_seats())
             && let Some(old) = self.state.instances.get(&instance.id).cloned()
         {
             self.sum_seats(&old, &mut instance);
@@ -145,7 +148,8 @@ impl Apply<'_> {
         self.leave_queue(&instance);
         self.retire_past_wait(&instance, account);
         self.withdraw_demands(&instance);
-        self.sum_seats(&instance, &mut Instance::default());
+        let has_left = reason == RevocationReason::CessationOfOperation;
+        self.sum_last_seats(&instance, if has_left { HoldEnding::Released } else { HoldEnding::Removed });
         self.keep_unreturned(&instance, unaware);
         self.follow_faults(Some(&instance), None);
         self.change_va(instance.va, |va| va.instances -= 1);

@@ -5,6 +5,7 @@ use crate::basics::{
     AccountId, Digest32, InstanceId, MAX_NAME, MAX_TEXT, Reason, Refusal, TokenId, VirtualAccountId, inputs, refuse,
 };
 use crate::command::Command;
+use crate::demand::HoldEnding;
 use crate::frozen::version_1;
 use crate::history::{Severity, Subject, Subjects};
 use crate::metering::Reporter;
@@ -279,7 +280,7 @@ impl Apply<'_> {
         let keys = newcomer.former_key.into_iter().chain([&newcomer.certificate.key_hash]);
         let held = keys.flat_map(|key| self.state.held_back_for(*key));
         for key in held.map(|kept| (kept.until, kept.instance, kept.license)).collect::<Vec<_>>() {
-            self.free_unreturned(key);
+            self.free_unreturned(key, HoldEnding::Released);
         }
         let id = InstanceId(self.next_id());
         let mut instance = Instance {

@@ -57,8 +57,8 @@ impl Apply<'_> {
         self.add_use(SeatUse { waits: 1, given_up, waited, longest_wait: waited, ..none });
     }
 
-    pub fn note_reclaim(&mut self, id: InstanceId, license: LicenseId) -> Done {
-        let Some((instance, license)) = self.state.instance(id).zip(self.state.license(license)) else {
+    pub fn note_reclaim(&mut self, id: InstanceId, license_id: LicenseId) -> Done {
+        let Some((instance, license)) = self.state.instance(id).zip(self.state.license(license_id)) else {
             return Ok(Outcome::Done);
         };
         if let Some(rule) = self.state.idle_timeout(instance, license.id).cloned() {
@@ -70,6 +70,7 @@ impl Apply<'_> {
             let concerns = instance.subjects().into_iter().chain([Subject::License(license.id)]).collect();
             self.inform_about(license.account, "seat-reclaimed", message, concerns);
             self.note_match(&rule);
+            self.note_hold_reclaim(id, license_id);
         }
         Ok(Outcome::Done)
     }

@@ -7,6 +7,7 @@ use crate::allocation::SeatRule;
 use crate::basics::{
     AUTHORIZATION_LIFE, AccountId, Digest32, InstanceId, MAX_NAME, Reason, Refusal, RefusedLicense, inputs, refuse,
 };
+use crate::demand::HoldEnding;
 use crate::products::{
     IdCertificate, Instance, LastAnswer, LastRequest, RevocationReason, Sender, check_certificate, speaker,
 };
@@ -174,7 +175,7 @@ impl Apply<'_> {
     fn deregister(&mut self, id: InstanceId) -> Done {
         let account = self.known_instance(id)?;
         // Only the product itself can give borrowed licenses back.
-        self.drop_seats(id, |seat| seat.until.is_some());
+        self.drop_seats(id, HoldEnding::Released, |seat| seat.until.is_some());
         if let Some(old) = self.release_instance(id, RevocationReason::CessationOfOperation) {
             self.forget_past_wait(account, &old.udi);
             let message = format!("{} (instance {id}) deregistered.", old.name());

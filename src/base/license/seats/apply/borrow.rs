@@ -8,6 +8,7 @@ use crate::basics::{
     AccountId, Cause, Denial, InstanceId, LicenseId, MARKS_PER_APPLY, Millis, Rare, Reason, Refusal, RefusedLicense,
     VirtualAccountId, refuse,
 };
+use crate::demand::HoldEnding;
 use crate::history::Severity;
 use crate::products::{Instance, Sender};
 use crate::seats::{BORROW_MARGIN, Seat, Unreturned};
@@ -143,10 +144,10 @@ impl Apply<'_> {
         let over = |until: Millis| until.plus(BORROW_MARGIN) <= expiry;
         for _ in 0..MARKS_PER_APPLY {
             if let Some(&(_, id)) = self.state.index.borrowers.get_min().filter(|(until, _)| over(*until)) {
-                let freed = self.drop_seats(id, |seat| seat.until.is_some_and(over));
+                let freed = self.drop_seats(id, HoldEnding::Expired, |seat| seat.until.is_some_and(over));
                 self.note_freed(id, &freed, "the time for which it was borrowed is over");
             } else if let Some(&(key, _)) = self.state.unreturned.get_min().filter(|(_, kept)| over(kept.until)) {
-                self.free_unreturned(key);
+                self.free_unreturned(key, HoldEnding::Expired);
             } else {
                 break;
             }
@@ -162,14 +163,15 @@ impl Apply<'_> {
         let own =
             self.state.unreturned.iter().filter(|(_, kept)| kept.instance == id && kept.product.number() < number);
         for key in own.filter(|(_, kept)| returns || kept.held_back).map(|(key, _)| *key).collect::<Vec<_>>() {
-            self.free_unreturned(key);
+            self.free_unreturned(key, HoldEnding::Released);
         }
     }
 
-    pub fn free_unreturned(&mut self, key: (Millis, InstanceId, LicenseId)) {
+    pub fn free_unreturned(&mut self, key: (Millis, InstanceId, LicenseId), ending: HoldEnding) {
         let Some(kept) = self.state.unreturned.remove(&key, self.changes) else { return };
         self.state.index.remove_unreturned(&kept);
         self.give_back(&kept.product);
+        kept.product.seats.iter().for_each(|seat| self.end_hold(&kept.product, seat, !kept.held_back, ending));
     }
 
     pub fn require_returned(&self, va: &VirtualAccount) -> Result<(), Refusal> {

@@ -1,6 +1,7 @@
 //! Takes licenses away whose grace is over, or which the version of a product may not use.
 
 use crate::basics::{Cause, Denial, InstanceId, LicenseId, MARKS_PER_APPLY, Millis, RefusedLicense};
+use crate::demand::HoldEnding;
 use crate::products::{Instance, LastAnswer, LastRequest};
 use crate::seats::{Claim, Seat};
 use crate::state::Apply;
@@ -115,6 +116,7 @@ impl Apply<'_> {
         instance.claims = old.claims.iter().filter(|claim| instance.count(claim.license) > 0).copied().collect();
         self.recount(instance, &self.state.counted(&old));
         for &(id, _) in counts {
+            self.expect_ending(instance.id, id, HoldEnding::Withdrawn);
             let Some(tag) = self.state.license(id).map(|license| license.tag.clone()) else { continue };
             self.note_loss(instance, RefusedLicense { tag, count: old.count(id), reason });
         }

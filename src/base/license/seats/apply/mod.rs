@@ -3,14 +3,12 @@
 
 pub(super) mod borrow;
 mod claims;
+mod sums;
 
-use super::{
-    IDLE_JOB_SECONDS, LEASES_PER_COMMAND, MAX_SEAT_SUMS, SEAT_USERS_PER_DAY, Seat, SeatUse, Silent, Unreturned,
-};
-use crate::allocation::SeatRule;
+use super::{IDLE_JOB_SECONDS, LEASES_PER_COMMAND, Seat, Silent, Unreturned};
 use crate::basics::{Denial, InstanceId, LicenseId, Millis, Reason, refuse};
+use crate::demand::HoldEnding;
 use crate::history::{Severity, Subject};
-use crate::pools::MAX_USAGE_DAYS;
 use crate::products::{Instance, RevocationReason, Sender};
 use crate::state::{Apply, Done, Outcome};
 use crate::terms::{License, OverUse, Policy};
@@ -83,13 +81,15 @@ impl Apply<'_> {
         let place = self.state.waiter(instance.id).map(|waiter| waiter.lease_seconds);
         let longest = instance.leased().map(Seat::believed).chain(place).max();
         if instance.ephemeral && over(longest.unwrap_or(IDLE_JOB_SECONDS)) {
+            instance.leased().for_each(|seat| self.expect_ending(instance.id, seat.license, HoldEnding::Expired));
             self.release_instance(instance.id, RevocationReason::CessationOfOperation);
             return;
         }
         if place.is_some_and(&over) {
             self.leave_queue(instance);
         }
-        let freed = self.drop_seats(instance.id, |seat| seat.until.is_none() && over(seat.believed()));
+        let freed =
+            self.drop_seats(instance.id, HoldEnding::Expired, |seat| seat.until.is_none() && over(seat.believed()));
         if !instance.ephemeral {
             self.note_freed(instance.id, &freed, "its lease has ended");
         }
@@ -98,7 +98,7 @@ impl Apply<'_> {
     pub fn free_seat(&mut self, id: InstanceId, license: LicenseId) -> Done {
         let held_back = self.state.held_back().find(|kept| (kept.instance, kept.license) == (id, license)).cloned();
         if let Some(Unreturned { until, product, .. }) = held_back {
-            self.free_unreturned((until, id, license));
+            self.free_unreturned((until, id, license), HoldEnding::Freed);
             self.note_freed_early(&product, license);
             return Ok(Outcome::Done);
         }
@@ -108,7 +108,7 @@ impl Apply<'_> {
             return Err(refuse(Reason::State, message));
         }
         let holder = self.state.instances.get(&id).cloned();
-        let freed = self.drop_seats(id, |seat| seat.license == license);
+        let freed = self.drop_seats(id, HoldEnding::Freed, |seat| seat.license == license);
         if freed.is_empty() {
             return Err(refuse(Reason::NotFound, format!("Instance {id} holds no seat of this license.")));
         }
@@ -148,7 +148,7 @@ impl Apply<'_> {
         };
         self.state.meta.forgotten_lease = seats.filter(longer).map(|seat| seat.lease_seconds).max().unwrap_or(0);
         for (id, _) in self.state.seat_holders().collect::<Vec<_>>() {
-            self.drop_seats(id, |seat| seat.until.is_none());
+            self.drop_seats(id, HoldEnding::Lost, |seat| seat.until.is_none());
         }
         let message = "Data was lost, so the holders of seats are not known. For one lease, only products that still \
                        hold a limited seat can take it.";
@@ -156,11 +156,12 @@ impl Apply<'_> {
     }
 
     /// Frees some seats of an instance, and returns their licenses.
-    pub fn drop_seats(&mut self, id: InstanceId, ends: impl Fn(&Seat) -> bool) -> Vec<LicenseId> {
+    pub fn drop_seats(&mut self, id: InstanceId, ending: HoldEnding, ends: impl Fn(&Seat) -> bool) -> Vec<LicenseId> {
         let Some(old) = self.state.instances.get(&id).filter(|old| old.seats.iter().any(&ends)).cloned() else {
             return Vec::new();
         };
         let freed: Vec<LicenseId> = old.seats.iter().filter(|seat| ends(seat)).map(|seat| seat.license).collect();
+        freed.iter().for_each(|license| self.expect_ending(id, *license, ending));
         let mut instance = (*old).clone();
         self.lower(&mut instance, &freed.iter().map(|license| (*license, 0)).collect::<Vec<_>>(), Denial::SeatFreed);
         self.put_instance(instance);
@@ -177,44 +178,5 @@ impl Apply<'_> {
             concerns.push(Subject::License(license.id));
             self.inform_about(license.account, "seat-freed", message, concerns);
         }
-    }
-
-    /// Adds the time of the seats of `old` to the sums, if `new` does not have them in the same way.
-    pub fn sum_seats(&mut self, old: &Instance, new: &mut Instance) {
-        let same = |rule| old.name_for(rule) == new.name_for(rule);
-        let unchanged = (old.va, &old.usage, &old.seats) == (new.va, &new.usage, &new.seats);
-        if !self.state.has_orders() || unchanged && same(SeatRule::Cap) && same(SeatRule::Reservation) {
-            return;
-        }
-        let today = self.now.0 / Millis::DAY;
-        for seat in old.leased() {
-            let first = (seat.since.max(seat.summed).0 / Millis::DAY).max(today.saturating_sub(MAX_USAGE_DAYS as u64));
-            for start in (first..=today).map(|day| Millis(day * Millis::DAY)) {
-                self.add_use(old.unsummed(seat, start..start.plus(Millis::DAY).min(self.now)));
-            }
-        }
-        new.seats = new.seats.iter().map(|seat| Seat { summed: self.now, ..*seat }).collect();
-    }
-
-    pub fn add_use(&mut self, mut more: SeatUse) {
-        let SeatUse { day, va, license, .. } = more;
-        let sums = &mut self.state.seat_use;
-        let of_pool = (day, va, license, Default::default())..(day, va, LicenseId(license.0 + 1), Default::default());
-        if !sums.contains_key(&(day, va, license, more.names.clone()))
-            && sums.range(of_pool).count() >= SEAT_USERS_PER_DAY
-        {
-            more.names = ("*".into(), "*".into());
-        }
-        let none = || SeatUse { day, va, license, names: more.names.clone(), ..SeatUse::default() };
-        sums.edit_or((day, va, license, more.names.clone()), none, self.changes).add(&more);
-        self.forget_seat_use();
-    }
-
-    /// Removes the oldest sum if it is too old, or there are too many. Returns whether it did.
-    pub fn forget_seat_use(&mut self) -> bool {
-        let first_day = (self.state.meta.expiry.0 / Millis::DAY).saturating_sub(MAX_USAGE_DAYS as u64);
-        let sums = &mut self.state.seat_use;
-        let is_due = sums.get_min().is_some_and(|(_, sum)| sum.day < first_day || sums.len() > MAX_SEAT_SUMS);
-        is_due && sums.remove_first(self.changes).is_some()
     }
 }

@@ -6,7 +6,7 @@ use askama::Template;
 use askama::filters::HtmlSafe;
 use http::Uri;
 use license::{License, Requirement, State};
-use reports::{Advice, Position, Scope};
+use reports::{Advice, Claim, Position, Scope};
 use std::cmp::Reverse;
 use web::cell::{Cell, link};
 use web::cells;
@@ -44,36 +44,14 @@ pub struct NeedChart {
 
 impl HtmlSafe for NeedChart {}
 
-/// What the advice says of one virtual account: `seats` were needed on enough of the last `period` days.
-#[derive(Clone, Copy)]
-struct Claim {
-    seats: u64,
-    period: u64,
+/// The claim whose line is drawn. Advice to buy and to renew can make two, and then the `span` decides.
+fn claim(advice: &Advice<'_>, position: &Position<'_>, span: Option<u64>) -> Option<Claim> {
+    let claims = advice.claims(position);
+    claims.iter().find(|claim| Some(claim.period) == span).or(claims.last()).copied()
 }
 
-impl Claim {
-    /// The claim in the sentence of the advice. `None` if there is no line to draw. Advice to buy and to renew can make
-    /// two claims, and then the `span` decides.
-    fn of(advice: &Advice<'_>, position: &Position<'_>, span: Option<u64>) -> Option<Self> {
-        let required = &*position.required;
-        let purchase = Self { seats: required.quantity, period: Requirement::DAYS };
-        let renewal = Self { seats: required.renewal, period: required.renewal_period };
-        let is_established =
-            purchase.seats > 0 && required.days_with(purchase.seats, purchase.period) >= Requirement::BUY_DAYS;
-        let is_bought = advice.to_buy + advice.movable() > 0 && position.missing() > 0 && is_established;
-        let renews_more = advice.to_renew > 0 && renewal.seats > purchase.seats;
-        if is_bought {
-            Some(if renews_more && span != Some(purchase.period) { renewal } else { purchase })
-        } else if required.is_early || renewal.seats == 0 {
-            None
-        } else {
-            Some(if advice.to_renew > 0 || !is_established { renewal } else { purchase })
-        }
-    }
-
-    fn days(self, required: &Requirement) -> String {
-        format!("{} of the last {} days", required.days_with(self.seats, self.period), number(self.period))
-    }
+fn counted_days(claim: Claim, required: &Requirement) -> String {
+    format!("{} of the last {} days", required.days_with(claim.seats, claim.period), number(claim.period))
 }
 
 /// One day of the chart.
@@ -98,7 +76,7 @@ impl NeedChart {
         let required = &*position.required;
         let spans = SPANS.map(u64::from).map(|days| if days > DAILY.into() { required.renewal_period } else { days });
         let chosen_span = query(uri, "days").parse().ok().filter(|days| spans.contains(days));
-        let claim = Claim::of(&advice, position, chosen_span);
+        let claim = claim(&advice, position, chosen_span);
         let span = chosen_span.or(claim.map(|claim| claim.period)).unwrap_or(Requirement::DAYS);
 
         let bars = bars(scope.state, position, span, claim);
@@ -171,7 +149,10 @@ fn summary(position: &Position<'_>, claim: Option<Claim>) -> String {
     match claim {
         Some(claim) => {
             let seats = counted(claim.seats, "seat", "seats");
-            format!("The need was {seats} or more on {}, with {purchased} purchased now.", claim.days(required))
+            format!(
+                "The need was {seats} or more on {}, with {purchased} purchased now.",
+                counted_days(claim, required)
+            )
         }
         None if required.is_early => format!("It is too early to advise a quantity, with {purchased} purchased now."),
         None => format!("Seats were needed on too few days to advise a quantity, with {purchased} purchased now."),
@@ -206,9 +187,9 @@ fn days(bars: &[Bar], has_claim: bool) -> Table {
 fn shares(advice: &Advice<'_>) -> Table {
     let rows = advice.here.iter().map(|position| {
         let required = &*position.required;
-        let claim = Claim::of(advice, position, None);
+        let claim = claim(advice, position, None);
         let days = match claim {
-            Some(claim) => Cell::from(claim.days(required)),
+            Some(claim) => Cell::from(counted_days(claim, required)),
             None if required.is_early => "Too early to tell".into(),
             None => Cell::default(),
         };

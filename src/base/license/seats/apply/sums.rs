@@ -1,0 +1,84 @@
+//! Ends holds, and adds their time to the daily sums.
+
+use crate::allocation::SeatRule;
+use crate::basics::{LicenseId, Millis};
+use crate::demand::HoldEnding;
+use crate::frozen::version_9;
+use crate::pools::MAX_USAGE_DAYS;
+use crate::products::Instance;
+use crate::seats::{MAX_SEAT_SUMS, SEAT_USERS_PER_DAY, Seat, SeatUse};
+use crate::state::Apply;
+
+impl Apply<'_> {
+    /// Ends the holds of `old` that `new` does not have in the same way.
+    pub fn sum_seats(&mut self, old: &Instance, new: &mut Instance) {
+        if !self.state.has_seat_history() {
+            return version_9::sum_seats(self, old, new);
+        }
+        let has_same_name = |rule| old.name_for(rule) == new.name_for(rule);
+        let is_same_holder = old.va == new.va && has_same_name(SeatRule::Cap) && has_same_name(SeatRule::Reservation);
+        for seat in old.seats.iter() {
+            let is_borrowed = seat.until.is_some();
+            let Some(next) = new.seat(seat.license) else {
+                self.end_hold(old, seat, is_borrowed, HoldEnding::Released);
+                continue;
+            };
+            let is_same_seat = next.since == seat.since && next.until.is_some() == is_borrowed;
+            let goes_on = is_same_holder && is_same_seat && old.count(seat.license) == new.count(seat.license);
+            if !goes_on {
+                self.end_hold(old, seat, is_borrowed, HoldEnding::Changed);
+            }
+            let summed = if goes_on { seat.summed } else { self.now };
+            if next.summed != summed {
+                let dated = |own: &Seat| if own.license == seat.license { Seat { summed, ..*own } } else { *own };
+                new.seats = new.seats.iter().map(dated).collect();
+            }
+        }
+    }
+
+    /// Ends the holds of a removed instance. Borrowed seats stay in use.
+    pub fn sum_last_seats(&mut self, removed: &Instance, ending: HoldEnding) {
+        if !self.state.has_seat_history() {
+            return version_9::sum_seats(self, removed, &mut Instance::default());
+        }
+        removed.leased().for_each(|seat| self.end_hold(removed, seat, false, ending));
+        self.forget_hold_notes(removed);
+    }
+
+    /// Adds the time of a seat to the sums of each day.
+    pub fn sum_seat(&mut self, holder: &Instance, seat: &Seat) {
+        let today = self.now.0 / Millis::DAY;
+        let first = (seat.counted_from().0 / Millis::DAY).max(today.saturating_sub(MAX_USAGE_DAYS as u64));
+        for day in first..=today {
+            let start = Millis(day * Millis::DAY);
+            let more = holder.unsummed(seat, start..start.plus(Millis::DAY).min(self.now));
+            if self.state.has_seat_history() {
+                self.sum_groups((holder.va, seat.license), day, &self.state.group_names(holder), more.held);
+            }
+            self.add_use(more);
+        }
+    }
+
+    pub fn add_use(&mut self, mut more: SeatUse) {
+        let SeatUse { day, va, license, .. } = more;
+        let sums = &mut self.state.seat_use;
+        let of_pool = (day, va, license, Default::default())..(day, va, LicenseId(license.0 + 1), Default::default());
+        if !sums.contains_key(&(day, va, license, more.names.clone()))
+            && sums.range(of_pool).count() >= SEAT_USERS_PER_DAY
+        {
+            more.names = ("*".into(), "*".into());
+        }
+        let none = || SeatUse { day, va, license, names: more.names.clone(), ..SeatUse::default() };
+        sums.edit_or((day, va, license, more.names.clone()), none, self.changes).add(&more);
+        self.forget_seat_use();
+    }
+
+    /// Removes the oldest sum if it is too old, or there are too many. Returns whether it did.
+    pub fn forget_seat_use(&mut self) -> bool {
+        let first_day = (self.state.meta.expiry.0 / Millis::DAY).saturating_sub(MAX_USAGE_DAYS as u64);
+        let limit = if self.state.has_seat_history() { MAX_SEAT_SUMS } else { version_9::MAX_SEAT_SUMS };
+        let sums = &mut self.state.seat_use;
+        let is_due = sums.get_min().is_some_and(|(_, sum)| sum.day < first_day || sums.len() > limit);
+        is_due && sums.remove_first(self.changes).is_some()
+    }
+}

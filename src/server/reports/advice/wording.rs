@@ -1,0 +1,168 @@
+//! The advice as a sentence.
+
+use super::{Advice, Claim, Expiry};
+use crate::{Position, Trend};
+use license::{Requirement, VendorAdvice};
+use web::view::counted;
+
+/// How many virtual accounts a sentence gives figures for.
+const NAMED: usize = 3;
+
+impl Advice<'_> {
+    /// As in "Buy 2: products need 5, with 3 purchased."
+    #[must_use]
+    pub fn sentence(&self) -> String {
+        let mut reason = self.reason(self.evidence());
+        if let (1.., Some(short), Some(source)) = (self.movable(), self.here.first(), self.spare.first()) {
+            reason += &format!("; {} lacks {}", short.holding.va.name, short.missing());
+            reason += &format!(
+                ", and {} can spare {} of {}",
+                source.holding.va.name,
+                source.spare(),
+                source.holding.license.tag
+            );
+        }
+        if let Some((requests, rule)) = self.rule {
+            let requests = counted(requests, "request", "requests");
+            reason += &format!("; the rule \"{rule}\" has denied or delayed {requests} in the last week");
+        }
+        format!("{}: {reason}.", self.action())
+    }
+
+    /// A rule can name users, so the vendor learns only that there is one. It learns no virtual accounts.
+    #[must_use]
+    pub fn for_vendor(&self) -> VendorAdvice {
+        let rules = if self.rule.is_some() { "; the customer's own rules have denied or delayed requests" } else { "" };
+        let mut advice = VendorAdvice::default();
+        advice.to_buy = self.to_order_now();
+        advice.purchased = self.purchased();
+        let evidence = match &self.here[..] {
+            [only] if self.is_floating() => format!("products {}", self.days_of_need(only)),
+            _ => self.present_need(),
+        };
+        advice.reason = format!("{}: {}{rules}.", self.action(), self.reason(evidence));
+        advice
+    }
+
+    fn action(&self) -> String {
+        let buy = if self.is_lower_bound() { "buy at least" } else { "buy" };
+        let steps = [(buy, self.to_buy), ("transfer", self.movable()), ("renew", self.to_renew)].into_iter();
+        let steps =
+            Vec::from_iter(steps.filter(|(_, count)| *count > 0).map(|(verb, count)| format!("{verb} {count}")));
+        match steps.join(" and ").split_at_checked(1) {
+            Some((first, rest)) => first.to_uppercase() + rest,
+            None if self.is_undecided() && self.rule.is_some() => "Too early to tell, but check the rules".into(),
+            None if self.is_undecided() => "Too early to tell".into(),
+            None if self.rule.is_some() => "Buy nothing, and check the rules".into(),
+            None if self.is_lower_bound() => "Cannot tell".into(),
+            None => "Buy nothing".into(),
+        }
+    }
+
+    const fn is_floating(&self) -> bool {
+        self.license.policy.lease_seconds > 0
+    }
+
+    /// A virtual account that has never used the license does not put the others in doubt.
+    fn is_undecided(&self) -> bool {
+        let mut used = self.here.iter().filter(|one| one.required.daily.iter().any(|need| *need > 0)).peekable();
+        if used.peek().is_none() { self.is_early() } else { used.any(|one| one.required.is_early) }
+    }
+
+    /// What the advice rests on, so that the reader can check it on the chart.
+    fn evidence(&self) -> String {
+        match &self.here[..] {
+            [] => self.present_need(),
+            _ if !self.is_floating() => self.present_need(),
+            [only] => format!("you {}", self.days_of_need(only)),
+            several => {
+                let named = several.iter().take(NAMED);
+                let mut parts =
+                    Vec::from_iter(named.map(|one| format!("{} {}", one.holding.va.name, self.days_of_need(one))));
+                parts.extend((several.len() > NAMED).then(|| format!("in all, {}", self.present_need())));
+                parts.join(", ")
+            }
+        }
+    }
+
+    fn present_need(&self) -> String {
+        let required = self.required();
+        let now = self.sum(|one| one.holding.pool.in_use + one.holding.pool.unmet_by_shortage);
+        if required > now && !self.is_floating() {
+            format!("products needed {required} on several days of the last week")
+        } else {
+            format!("products need {required}")
+        }
+    }
+
+    /// As in "needed 9 seats or more on 22 days of this term".
+    fn days_of_need(&self, position: &Position<'_>) -> String {
+        let required = &*position.required;
+        let in_words = |Claim { seats, period }| {
+            let days = required.days_with(seats, period);
+            let on = match period {
+                Requirement::DAYS => format!("{days} of the last {period} days"),
+                _ if required.is_of_term => format!("{} of this term", counted(days, "day", "days")),
+                _ => format!("{} of the last year", counted(days, "day", "days")),
+            };
+            format!("{} or more on {on}", counted(seats, "seat", "seats"))
+        };
+        let claims = Vec::from_iter(self.claims(position).into_iter().map(in_words));
+        let highest = required.daily.iter().copied().max().unwrap_or(0);
+        if !claims.is_empty() {
+            format!("needed {}", claims.join(", and "))
+        } else if highest > 0 {
+            let days = counted(required.days_with(1, required.renewal_period), "day", "days");
+            format!("needed up to {} in {days} of use", counted(highest, "seat", "seats"))
+        } else {
+            format!("needed no seats in {}", counted(required.daily.len(), "day", "days"))
+        }
+    }
+
+    /// As in "560 requests were denied today". `None` if the purchase covers those days.
+    fn denials(&self) -> Option<String> {
+        let was_short = |one: &&Position<'_>| {
+            let pool = one.holding.pool;
+            pool.needed() > 0 || one.required.days_with(pool.purchased + 1, Requirement::DAYS) > 0
+        };
+        let short = || self.here.iter().filter(was_short);
+        let recent: u64 = short().map(|one| one.required.denials).sum();
+        let today: u64 = short().map(|one| one.required.denials_today).sum();
+        let period = if today == recent { "today".into() } else { format!("in the last {} days", Requirement::DAYS) };
+        (recent > 0).then(|| format!("{} denied {period}", counted(recent, "request was", "requests were")))
+    }
+
+    fn expiry_text(&self) -> Option<String> {
+        let Expiry { last_day, stop } = self.expiry?;
+        let stop = stop.map_or("the grace period is over".into(), |at| format!("products stop on {}", at.day()));
+        Some(format!("a term expired after {}, and {stop}", last_day.last_day()))
+    }
+
+    fn reason(&self, evidence: String) -> String {
+        let mut facts = Vec::from_iter(self.expiry_text());
+        // Without advice, the denials are the news.
+        let (first, last) = if self.is_undecided() { (self.denials(), None) } else { (None, self.denials()) };
+        facts.extend(first);
+        facts.push(format!("{evidence}, with {} purchased", self.purchased()));
+        let is_expiring = self.to_renew > self.expired;
+        let has_single_days = last.is_some() && self.missing() == 0;
+        let has_substitutes =
+            self.here.iter().any(|one| one.holding.pool.purchased + one.missing() < one.required.quantity);
+        let remarks = [
+            last,
+            has_single_days.then(|| format!("a shortage counts from {} days on", Requirement::BUY_DAYS)),
+            has_substitutes.then(|| "substitutes cover some".to_owned()),
+            (self.reserved > 0).then(|| match self.is_floating() {
+                true => format!("that includes idle reservations, now {}", self.reserved),
+                false => format!("idle reservations, now {}, come on top", self.reserved),
+            }),
+            (self.ordered > 0).then(|| format!("an order that starts later has {} of them", self.ordered)),
+            is_expiring.then(|| format!("a term expires within {} days", Trend::DAYS)),
+            (self.to_renew > 0 && self.is_undecided()).then(|| "it is too early to tell whether fewer will do".into()),
+            self.is_lower_bound()
+                .then(|| "the records cannot tell how many denied jobs would have overlapped".to_owned()),
+        ];
+        facts.extend(remarks.into_iter().flatten());
+        facts.join("; ")
+    }
+}

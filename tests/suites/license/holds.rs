@@ -1,0 +1,201 @@
+//! The seat history against a model that knows only what products asked for and were told. `LICRAFT_HOLD_SEEDS` sets
+//! the seeds, as in `100..200`.
+
+use fixtures::rig::{Rig, authorize, create_token, register};
+use fixtures::workloads::{JobPool, TAG};
+use license::*;
+use std::collections::BTreeMap;
+
+const DEVICES: Digest32 = [8; 32];
+const SEATS: u64 = 8;
+
+/// User, label, count, whether it is borrowed, and the start.
+type Held = (String, String, u64, bool, u64);
+
+struct Model {
+    pool: JobPool,
+    seed: u64,
+    products: Vec<InstanceId>,
+    running: BTreeMap<InstanceId, Held>,
+    /// With the end and its cause.
+    finished: Vec<(Held, u64, HoldEnding)>,
+}
+
+impl Model {
+    fn new(seed: u64) -> Self {
+        let mut pool = JobPool::new(SEATS);
+        let mut sold = JobPool::seats(TAG, SEATS);
+        sold.policy.borrow_days = Some(300);
+        pool.sell(vec![sold]);
+        pool.run(create_token(pool.va, DEVICES, 365, 0, false));
+        let add = vec![(MemberKind::User, "ann".into())];
+        pool.run(Command::ChangeGroup { va: pool.va, name: "design".into(), add, remove: vec![], replace: false });
+        let products = (0..6).map(|device| {
+            let certificate = IdCertificate {
+                serial: [device as u8 + 1; 16],
+                key_hash: Rig::digest(device),
+                not_before: Millis(pool.now),
+                not_after: Millis(pool.now + 300 * Millis::DAY),
+            };
+            let Outcome::Registered(product) = pool.run(register(DEVICES, device, certificate)) else { panic!() };
+            product.instance
+        });
+        let products = products.collect();
+        Self { pool, seed, products, running: BTreeMap::new(), finished: Vec::new() }
+    }
+
+    fn below(&mut self, end: u64) -> u64 {
+        self.seed = self.seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+        (self.seed >> 33) % end
+    }
+
+    fn end(&mut self, product: InstanceId, ending: HoldEnding) {
+        self.finished.extend(self.running.remove(&product).map(|held| (held, self.pool.now, ending)));
+    }
+
+    fn ask(&mut self, instance: InstanceId, (user, label): (&str, &str), count: u64, borrows: bool) {
+        let had = self.running.get(&instance).map_or(0, |held| held.2);
+        let sender = Sender {
+            user: user.into(),
+            label: label.into(),
+            seats: Some(vec![(TAG.into(), had)]),
+            borrow_days: borrows.then_some(200),
+            ..Sender::default()
+        };
+        let number = self.pool.state.instance(instance).unwrap().number() + 1;
+        let action = authorize(&[(TAG, count)]);
+        let outcome = self.pool.run(Command::Numbered { instance, number, digest: [0; 32], action, sender });
+        let Outcome::Authorized(response) = outcome else { panic!("{outcome:?}") };
+        let has = if response.refused.is_empty() { count } else { had };
+        let was_borrowed = self.running.get(&instance).is_some_and(|held| held.3);
+        let held = (user.to_owned(), label.to_owned(), has, borrows || was_borrowed, self.pool.now);
+        if self
+            .running
+            .get(&instance)
+            .is_some_and(|old| (&old.0, &old.1, old.2, old.3) == (&held.0, &held.1, has, held.3))
+        {
+            return;
+        }
+        self.end(instance, if has == 0 { HoldEnding::Released } else { HoldEnding::Changed });
+        self.running.extend((has > 0).then_some((instance, held)));
+    }
+
+    fn step(&mut self) {
+        self.pool.now += self.below(5 * Millis::HOUR);
+        let index = self.below(6) as usize;
+        let product = self.products[index];
+        let is_leased = self.running.get(&product).is_some_and(|held| !held.3);
+        match self.below(12) {
+            0 if is_leased => {
+                self.pool.run(Command::FreeSeat { instance: product, license: self.pool.license });
+                self.end(product, HoldEnding::Freed);
+            }
+            1 if is_leased => {
+                let number = self.pool.state.instance(product).unwrap().number();
+                let silent = vec![Silent { instance: product, number, for_ms: Millis::HOUR }];
+                self.pool.run(Command::EndLeases { term: 0, silent });
+                self.end(product, HoldEnding::Expired);
+            }
+            2 => self.pool.fail_over(),
+            choice => {
+                let names = (["ann", "bob"][index % 2], ["", "p1"][usize::from(self.below(6) == 0)]);
+                let count = self.below(4);
+                self.ask(product, names, count, choice == 3 && count > 0);
+            }
+        }
+    }
+
+    fn check(&self) {
+        let JobPool { state, va, license, now } = &self.pool;
+        let held =
+            |hold: &Hold| (hold.user.to_string(), hold.label.to_string(), hold.count, hold.is_borrowed, hold.start.0);
+        let rows = || state.finished_holds(*va, *license);
+        assert_eq!(Vec::from_iter(rows().map(|hold| (held(hold), hold.end.0, hold.ending.unwrap()))), self.finished);
+        assert!(rows().is_sorted_by(|earlier, later| earlier.number < later.number));
+        let running: BTreeMap<_, _> =
+            state.running_holds(*va, *license).map(|hold| (hold.instance, held(&hold))).collect();
+        assert_eq!(running, self.running);
+
+        let finished = self.finished.iter().map(|(held, end, _)| (held, *end));
+        let all = Vec::from_iter(finished.chain(self.running.values().map(|held| (held, *now))));
+        let open = || state.running_use(*va, *license, Millis(0)..Millis(*now));
+        for (user, group) in [("ann", "design"), ("bob", "")] {
+            let time: u64 =
+                all.iter().filter(|(held, _)| held.0 == user).map(|(held, end)| held.2 * (end - held.4)).sum();
+            let unsummed: u64 = open().filter(|(_, sum)| sum.names.0 == user).map(|(_, sum)| sum.held).sum();
+            let by_user: u64 = state.seat_use(0).filter(|sum| sum.names.0 == user).map(|sum| sum.held).sum();
+            let groups = state.pool_days(*va, *license, 0..=u64::MAX).flat_map(|summary| &summary.by_group);
+            let by_group: u64 = groups.filter(|(name, _)| name == group).map(|(_, held)| held).sum();
+            assert_eq!([by_user + unsummed, by_group + unsummed], [time; 2], "{user}");
+        }
+
+        let in_use = |at: u64| -> u64 {
+            let is_held = |(held, end): &&(&Held, u64)| {
+                held.4 <= at && (at < *end || self.running.values().any(|open| open == *held))
+            };
+            all.iter().filter(is_held).map(|(held, _)| held.2).sum()
+        };
+        for (day, peaks) in state.hourly_peaks(*va, *license, 0..=u64::MAX) {
+            for (hour, peak) in (0..).zip(peaks) {
+                let start = day * Millis::DAY + hour * Millis::HOUR;
+                let starts = all.iter().map(|(held, _)| held.4).filter(|at| (start..start + Millis::HOUR).contains(at));
+                assert_eq!(Some(peak), starts.chain([start - 1]).map(in_use).max(), "day {day}, hour {hour}");
+            }
+        }
+        assert!(state.check().is_empty());
+    }
+}
+
+#[test]
+fn each_hold_is_one_row_and_the_sums_agree_with_the_rows() {
+    let seeds = std::env::var("LICRAFT_HOLD_SEEDS").unwrap_or_else(|_| "0..30".into());
+    let (first, end) = seeds.split_once("..").unwrap();
+    for seed in first.parse().unwrap()..end.parse().unwrap() {
+        println!("seed {seed}");
+        let mut model = Model::new(seed);
+        (0..150).for_each(|_| model.step());
+        assert!(model.finished.len() > 20);
+        model.check();
+    }
+}
+
+#[test]
+fn the_borrowed_seat_of_a_removed_product_is_held_until_its_date() {
+    let mut model = Model::new(0);
+    let product = model.products[0];
+    model.ask(product, ("ann", ""), 2, true);
+    model.pool.pass(Millis::DAY);
+    model.pool.run(Command::RemoveInstance { instance: product });
+    model.check();
+    model.pool.pass(200 * Millis::DAY);
+    model.end(product, HoldEnding::Expired);
+    model.check();
+}
+
+#[test]
+fn the_history_outlives_its_virtual_account_and_expires() {
+    let mut model = Model::new(0);
+    let product = model.products[0];
+    let account = model.pool.state.accounts().next().unwrap().id;
+    model.ask(product, ("ann", ""), 1, false);
+    let pool = &mut model.pool;
+    let Outcome::Created(lab) = pool.run(Command::CreateVirtualAccount { account, name: "Lab".into() }) else {
+        panic!()
+    };
+    let lab = VirtualAccountId(lab);
+    for to in [lab, pool.va] {
+        pool.run(Command::TransferInstance { instance: product, to });
+    }
+    pool.run(Command::DeleteVirtualAccount { va: lab });
+    assert_eq!(
+        Vec::from_iter(pool.state.finished_holds(lab, pool.license).map(|hold| hold.ending)),
+        [Some(HoldEnding::Changed)]
+    );
+    assert!(pool.state.check().is_empty());
+    pool.pass((HISTORY_DAYS + 1) * Millis::DAY);
+    pool.pass(2 * Millis::DAY);
+    assert_eq!(
+        (pool.state.finished_holds(lab, pool.license).count(), pool.state.summarized_licenses(lab).count()),
+        (0, 0)
+    );
+}
