@@ -98,7 +98,8 @@ pub fn assert_has_all_tables(site: &Site) {
     // No command of the CLI waits separately. The commands of version 5 pin this table.
     let separate_waits = 40;
     // Version 6 moves the rules out of the first table. The second is empty unless 10,000 instances change groups.
-    let transient = [28, 45];
+    // The third has a row only while a product holds seats for which it has waited.
+    let transient = [28, 45, 56];
     assert_eq!(
         filled,
         (1..=kinds)

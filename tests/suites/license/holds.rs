@@ -167,8 +167,10 @@ fn the_borrowed_seat_of_a_removed_product_is_held_until_its_date() {
     model.pool.pass(Millis::DAY);
     model.pool.run(Command::RemoveInstance { instance: product });
     model.check();
-    model.pool.pass(200 * Millis::DAY);
-    model.end(product, HoldEnding::Expired);
+    let held = model.running.remove(&product).unwrap();
+    let end = held.4 + 200 * Millis::DAY + BORROW_MARGIN;
+    model.pool.pass(end - model.pool.now);
+    model.finished.push((held, end, HoldEnding::Expired));
     model.check();
 }
 

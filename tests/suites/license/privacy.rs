@@ -63,7 +63,8 @@ fn used_pool(mut seed: u64) -> JobPool {
 fn add_product_events(pool: &mut JobPool) {
     let hash = [8; 32];
     let Outcome::Created(token) = pool.run(create_token(pool.va, hash, 30, 0, false)) else { panic!() };
-    let certificate = IdCertificate { serial: [8; 16], ..Rig::new().certificate(8) };
+    let [not_before, not_after] = [0, 300].map(|days| Millis(pool.now + days * Millis::DAY));
+    let certificate = IdCertificate { serial: [8; 16], key_hash: Rig::digest(8), not_before, not_after };
     let Outcome::Registered(Registered { instance, .. }) = pool.run(register(hash, 8, certificate)) else { panic!() };
     pool.request(instance, "joanna", (TAG, 1), false);
     pool.run(Command::SetLocation { instance, location: "Berlin".into() });

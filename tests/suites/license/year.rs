@@ -1,6 +1,5 @@
 //! Workloads of a whole year whose daily need and seat-hours are known.
 
-use super::denials::attempt;
 use fixtures::workloads::{JobPool, TAG};
 use license::*;
 
@@ -81,7 +80,6 @@ fn the_summaries_stay_right_when_a_hundred_thousand_jobs_a_day_have_pushed_out_t
     pool.next_morning();
     let first = pool.state.today();
     pool.work(564);
-    attempt(&mut pool, "ann", "", 5);
     let mut held: u64 = pool.state.seat_use(0).map(|sum| sum.held).sum();
     for _ in 0..3 {
         for _ in 0..JOBS {
@@ -98,7 +96,7 @@ fn the_summaries_stay_right_when_a_hundred_thousand_jobs_a_day_have_pushed_out_t
     let JobPool { state, va, license, .. } = &pool;
     assert!(state.holds_missing_until(*va, *license) > Some(Millis(first * Millis::DAY)));
     assert!((2 * JOBS..3 * JOBS).contains(&(state.finished_holds(*va, *license).count() as u64)));
-    assert_eq!((requirement.need_on(first), requirement.need_on(first + 1), requirement.denials), (564, 1, 561));
+    assert_eq!((requirement.need_on(first), requirement.need_on(first + 1), requirement.denials), (564, 1, 560));
     assert_eq!(state.seat_use(0).map(|sum| sum.held).sum::<u64>(), held);
     assert_eq!(state.pool_days(*va, *license, first..=u64::MAX).map(|day| day.grants).sum::<u64>(), 3 * JOBS + 4);
 }

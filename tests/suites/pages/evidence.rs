@@ -161,12 +161,12 @@ async fn the_order_list_counts_a_spare_higher_tier_once_and_names_what_is_ordere
     scene.give_to(scene.lab, "TOP", 6);
     scene.product(scene.default, &[("A", 4), ("B", 5)]);
     scene.go_to_day(1);
-    let rows = ["B,B,TEST,TEST / TEST,5,2,3,2,0,0", "A,A,TEST,TEST / TEST,4,4,0,0,0,0"];
+    let rows = ["B,B,TEST,TEST / TEST,5,2,0,2,3,0", "A,A,TEST,TEST / TEST,4,4,0,0,0,0"];
     assert_eq!(scene.rows("ann", "order-list?").await, rows);
     assert_eq!(scene.rows("ann", &format!("order-list?va={}", scene.default)).await, rows);
     assert_eq!(
         scene.rows("bob", "order-list?").await,
-        ["B,B,TEST,TEST / TEST,5,0,5,2,0,0", "A,A,TEST,TEST / TEST,4,0,4,0,0,0"]
+        ["B,B,TEST,TEST / TEST,5,0,0,2,5,0", "A,A,TEST,TEST / TEST,4,0,0,0,4,0"]
     );
     let overview = scene.get("admin", "/").await;
     overview.has(&format!("pool={}-{}", scene.lab, scene.license("TOP")));

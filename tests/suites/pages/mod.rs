@@ -804,7 +804,7 @@ async fn hostile_texts_are_shown_as_texts_on_every_page() {
         assert!(html.len() < 100_000, "{path}: {} bytes", html.len());
     }
     gui.get("/search?q=onerror", &cookie).await.says("Notification channel");
-    let without = "/accounts/requests /preferences /security/identities /backups /settings /support /password \
+    let without = "/accounts/requests /preferences /privacy /security/identities /backups /settings /support /password \
                    /two-factor /reports";
     assert_eq!(plain.join(" "), without, "all other pages show such a text");
     // The name of the server is on all pages.

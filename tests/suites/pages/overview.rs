@@ -1,7 +1,7 @@
 //! The Overview's headline is true, and a floating license's advice can be checked on its chart.
 
 use super::*;
-use fixtures::rig::{entitlement, perpetual};
+use fixtures::rig::perpetual;
 use fixtures::workloads::{JobPool, TAG};
 
 async fn get(pool: &JobPool, path: &str) -> Answer {
@@ -65,7 +65,7 @@ async fn a_license_that_was_never_bought_is_named_until_it_is_granted() {
     overview.lacks("Did you mean");
     get(&pool, "/reports/order-list").await.says("a license that is not purchased, or whose tag is mistyped");
 
-    pool.sell(vec![JobPool::seats(TAG, 5), entitlement("LIFECYCLE", vec![perpetual(40)])]);
+    pool.sell(vec![JobPool::seats(TAG, 5), JobPool::seats("LIFECYCLE", 40)]);
     assert!(pool.request(job, "ann", ("LIFECYCLE", 34), false).is_none());
     let overview = get(&pool, "/").await;
     overview.says("Every license in use is covered");

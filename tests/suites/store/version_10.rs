@@ -3,11 +3,11 @@
 
 use super::results::{Requests, pinned};
 use super::version_6::Server;
-use fixtures::rig::{complete, entitlement, perpetual};
+use fixtures::rig::{authorize, complete, entitlement, perpetual};
 use license::*;
 
 pub fn requests() -> Vec<Requests> {
-    let mut all = vec![bridged(10).0, super::version_9::shortages(10).0, ended(), private()];
+    let mut all = vec![bridged(10).0, super::version_9::shortages(10).0, ended(), private(), holds()];
     all.extend(super::version_10_restore::requests());
     all
 }
@@ -49,6 +49,30 @@ fn ended() -> Requests {
     server.run_at(end, Command::PassTime);
     let license = server.state.license_by_tag(account, "ENDING").unwrap().id;
     assert_eq!(server.state.pool_alerts(default_va, license)[0].key.kind, AlertKind::LicensesSuspended);
+    server.requests
+}
+
+/// A hold beside a reservation that changes, is borrowed and ends, a denial, and the needs of their days.
+fn holds() -> Requests {
+    let mut server = Server::after(pinned(9).pop().unwrap());
+    server.run(Command::UseDataVersion { version: 10 });
+    let Instance { id: instance, va, .. } = *server.state.instances(None).find(|product| !product.ephemeral).unwrap();
+    let account = server.state.virtual_account(va).unwrap().account;
+    let policy = Policy { over_use: OverUse::Refuse, lease_seconds: 60, borrow_days: Some(30), ..Policy::default() };
+    let Outcome::SyncBegun { seq } = server.run(Command::BeginSync { account }) else { panic!() };
+    server.run(complete(account, seq, vec![Entitlement { policy, ..entitlement("HELD", vec![perpetual(4)]) }]));
+    let license = server.state.license_by_tag(account, "HELD").unwrap().id;
+    server.run(Command::SetSeatRule { va, license, rule: SeatRule::Reservation, name: "night".into(), count: Some(1) });
+    for (count, borrow_days) in [(1, None), (9, None), (2, None), (2, Some(9)), (0, None), (4, None), (1, None)] {
+        let number = server.state.instance(instance).unwrap().number() + 1;
+        let sender = Sender { user: "ann".into(), borrow_days, seats: Some(Vec::new()), ..Sender::default() };
+        let action = authorize(&[("HELD", count)]);
+        let command = Command::Numbered { instance, number, digest: [8; 32], action, sender };
+        server.run_at(server.state.now().plus(10 * Millis::HOUR), command);
+    }
+    let needs = server.state.new_needs(va, license);
+    assert!(!needs.is_empty() && server.state.finished_holds(va, license).count() >= 3);
+    assert_eq!(server.run(Command::NoteNeeds { needs }), Outcome::Done);
     server.requests
 }
 

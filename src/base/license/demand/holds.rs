@@ -12,7 +12,7 @@ use smol_str::SmolStr;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Hold {
-    /// Increases over the whole server in the order in which holds end, also across a restore. 0 while it lasts.
+    /// Increases over the whole server in the order in which holds are recorded, also across a restore. 0 while it lasts.
     pub number: u64,
     /// It may be gone.
     pub instance: InstanceId,
@@ -89,7 +89,7 @@ impl State {
         self.index.demands.blocks.keys().copied()
     }
 
-    /// The finished holds of a pool, in the order of their numbers and so of their ends.
+    /// The finished holds of a pool, in the order of their numbers.
     pub fn finished_holds(&self, va: VirtualAccountId, license: LicenseId) -> impl DoubleEndedIterator<Item = &Hold> {
         self.pool_blocks(va, license).flat_map(|block| &block.holds)
     }

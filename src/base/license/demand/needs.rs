@@ -65,7 +65,7 @@ impl State {
             let mut need = Need { seats, of_substitutes, is_final: day + OPEN_DAYS < today };
             // Only the stored need remembers what the log has lost, and the reservations of a day without requests.
             let is_cut = self.holds_missing_until(va, license) >= Some(Millis(day * Millis::DAY));
-            let is_quiet = summary.is_some_and(|summary| summary.grants + summary.denials == 0) && stored.is_some();
+            let is_quiet = summary.is_some_and(|summary| summary.requests() == 0) && stored.is_some();
             if is_cut || is_quiet {
                 need.seats = need.seats.max(known.seats);
                 need.of_substitutes = need.of_substitutes.max(known.of_substitutes);
@@ -93,15 +93,7 @@ impl State {
 
     /// The need of these licenses as one pool, whose highest use on that day was `peak`.
     fn need_on(&self, va: VirtualAccountId, licenses: &[LicenseId], workload: &Workload, day: u64, peak: u64) -> u64 {
-        let start = Millis(day * Millis::DAY);
-        // Such a request is in the log only once, however long its product keeps asking.
-        let standing = self.unmet_demands(va).filter(|demand| {
-            let is_old_shortage = demand.is_standing && demand.reason.is_shortage() && demand.since < start;
-            is_old_shortage && demand.shared_by.is_none() && demand.license.is_some_and(|id| licenses.contains(&id))
-        });
-        let is_recent = day + OPEN_DAYS + 1 >= self.today();
-        let standing: u64 = if is_recent { standing.map(|demand| demand.missing).sum() } else { 0 };
-        let need = workload.need(start.0..start.plus(Millis::DAY).0, peak) + standing;
+        let need = workload.need(day * Millis::DAY..(day + 1) * Millis::DAY, peak);
         if day < self.today() {
             return need;
         }

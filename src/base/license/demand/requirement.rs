@@ -1,5 +1,6 @@
 //! How many licenses a pool needs. All purchase advice starts here; `docs/demand.md` has the method.
 
+use super::PoolDay;
 use super::limits::LONGEST_START;
 use super::records::Sequel;
 use crate::basics::{LicenseId, Millis, VirtualAccountId};
@@ -37,6 +38,12 @@ pub struct Requirement {
     /// The requests that met a shortage in the last [`Self::DAYS`], and today.
     pub denials: u64,
     pub denials_today: u64,
+    /// The requests of the last [`Self::DAYS`], served or not.
+    pub requests: u64,
+    /// The part of `daily` in the last [`Self::DAYS`], by day since the Unix epoch, without zeros.
+    pub daily_peaks: BTreeMap<u64, u64>,
+    /// Always `None`, because no request is ignored. It stays for released callers.
+    pub outlier: Option<u64>,
 }
 
 impl Requirement {
@@ -46,6 +53,8 @@ impl Requirement {
     pub const BUY_DAYS: usize = 3;
     /// A renewal covers the need of this many days. A record with as many days of use is no longer short.
     pub const RENEWAL_DAYS: usize = 5;
+    /// The need of a day is certain if the records can tell this share of its requests from retries.
+    pub const PERCENT: u64 = 99;
 
     /// On how many of the last `period` days at least `seats` were needed.
     #[must_use]
@@ -131,27 +140,30 @@ impl State {
         let mut quantity = beyond_lenders(for_purchase, Requirement::DAYS);
         let mut renewal = quantity.max(beyond_lenders(needed_for_renewal, renewal_period));
         if is_early {
+            let has_ended = pool.is_some_and(|pool| pool.purchased == 0);
             let highest = beyond_lenders(|daily| needed_on(1, daily), renewal_period);
-            quantity = quantity.max(if has_expired && highest > 0 { held } else { highest.min(held) });
+            quantity = quantity.max(if has_ended && highest > 0 { held } else { highest.min(held) });
             renewal = quantity;
         } else if has_expired {
             // The renewal is overdue, perhaps in a quiet month.
             quantity = renewal.min(held).max(quantity);
         }
-        let denials = |days: u64| -> u64 {
-            self.pool_days(va, license, (today + 1).saturating_sub(days)..=today).map(|summary| summary.denials).sum()
-        };
+        let recent = || self.pool_days(va, license, (today + 1).saturating_sub(Requirement::DAYS)..=today);
+        let recent_needs = (0..=today).rev().zip(last(&daily, Requirement::DAYS).iter().rev().copied());
         Requirement {
             quantity,
             renewal,
             is_lower_bound: self.ambiguous_days(va, license) >= Requirement::BUY_DAYS,
             is_early,
             is_of_term: daily.len() as u64 <= days_of_term,
+            daily_peaks: recent_needs.filter(|(_, need)| *need > 0).collect(),
             first_day: today + 1 - daily.len() as u64,
             daily,
             renewal_period,
-            denials: denials(Requirement::DAYS),
-            denials_today: denials(1),
+            denials: recent().map(|summary| summary.denials).sum(),
+            denials_today: self.pool_days.row(&(va, license, today)).map_or(0, |summary| summary.denials),
+            requests: recent().map(PoolDay::requests).sum(),
+            outlier: None,
         }
     }
 
@@ -195,7 +207,7 @@ impl State {
         [joint, of_lenders]
     }
 
-    /// The recent days since the last purchase on which over 1 % of the requests were denials that were taken for
+    /// The recent days since the last purchase on which too many denials were taken for
     /// retries, but may have been further jobs.
     fn ambiguous_days(&self, va: VirtualAccountId, license: LicenseId) -> usize {
         let terms = self.pool(va, license).into_iter().flat_map(|pool| &pool.terms);
@@ -203,7 +215,9 @@ impl State {
         let first = starts.fold((self.today() + 1).saturating_sub(Requirement::DAYS), u64::max);
         let summaries = self.pool_days(va, license, first..=self.today());
         let ambiguous = |day| self.index.denials.ambiguous.get(&(va, license, day)).copied().unwrap_or(0);
-        summaries.filter(|summary| ambiguous(summary.day) * 100 > summary.grants + summary.denials).count()
+        summaries
+            .filter(|summary| ambiguous(summary.day) * 100 > summary.requests() * (100 - Requirement::PERCENT))
+            .count()
     }
 
     /// Products that return a license without a lease each evening still need it. This is the highest such demand on

@@ -1,6 +1,6 @@
 //! One summary for each floating pool and day. It outlives the demand log, and names no user.
 
-use crate::basics::{LicenseId, VirtualAccountId};
+use crate::basics::{LicenseId, Millis, VirtualAccountId};
 use crate::state::State;
 use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
@@ -55,6 +55,10 @@ pub struct DayNeed {
 }
 
 impl PoolDay {
+    pub(crate) const fn requests(&self) -> u64 {
+        self.grants + self.denials
+    }
+
     /// The highest use of the day. `None` if the use did not change.
     pub(crate) fn peak(&self) -> Option<u64> {
         self.peaks.iter().max().copied().map(u64::from)
@@ -109,6 +113,6 @@ impl State {
     /// The day of the state time, since the Unix epoch (UTC).
     #[must_use]
     pub fn today(&self) -> u64 {
-        self.now().0 / crate::basics::Millis::DAY
+        self.now().0 / Millis::DAY
     }
 }

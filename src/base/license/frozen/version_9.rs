@@ -162,7 +162,7 @@ pub fn sum_seats(apply: &mut Apply<'_>, old: &Instance, new: &mut Instance) {
     if !apply.state.has_orders() || unchanged && same(SeatRule::Cap) && same(SeatRule::Reservation) {
         return;
     }
-    old.leased().for_each(|seat| apply.sum_seat(old, seat));
+    old.leased().for_each(|seat| apply.sum_seat(old, seat, apply.now));
     new.seats = new.seats.iter().map(|seat| Seat { summed: apply.now, ..*seat }).collect();
 }
 

@@ -66,12 +66,16 @@ impl Apply<'_> {
         rows
     }
 
-    /// No index has a name from these rows, so the indexes stay as they are.
     fn store_edit(&mut self, edit: Edit) {
         let state = &mut *self.state;
         let changes = &mut *self.changes;
         match edit {
-            Edit::Denial(record) => drop(state.denials.put(record, changes)),
+            Edit::Denial(record) => {
+                // The index has the text of the rule.
+                state.denials.row(&record.number).inspect(|old| state.index.denials.remove(old));
+                state.index.denials.add(&record);
+                state.denials.put(record, changes);
+            }
             Edit::Hold { block, position, hold } => {
                 let block = state.demand_blocks.edit(&block, changes);
                 if let Some(stored) = block.and_then(|block| block.holds.get_mut(position)) {

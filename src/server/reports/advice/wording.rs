@@ -2,7 +2,7 @@
 
 use super::{Advice, Claim, Expiry};
 use crate::{Position, Trend};
-use license::{Requirement, VendorAdvice};
+use license::{MAX_MESSAGE, Requirement, VendorAdvice};
 use web::view::counted;
 
 /// How many virtual accounts a sentence gives figures for.
@@ -41,6 +41,8 @@ impl Advice<'_> {
             _ => self.present_need(),
         };
         advice.reason = format!("{}: {}{rules}.", self.action(), self.reason(evidence));
+        // A longer text would fail the synchronization.
+        advice.reason.truncate(advice.reason.floor_char_boundary(MAX_MESSAGE));
         advice
     }
 

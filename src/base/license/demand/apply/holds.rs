@@ -3,7 +3,7 @@
 use crate::basics::{InstanceId, LicenseId, Millis};
 use crate::demand::{Hold, HoldEnding, HoldNote, LastHold};
 use crate::products::Instance;
-use crate::seats::Seat;
+use crate::seats::{BORROW_MARGIN, Seat};
 use crate::state::Apply;
 use std::sync::Arc;
 
@@ -23,7 +23,10 @@ impl Apply<'_> {
         if !self.state.has_seat_history() || !self.state.is_floating(seat) {
             return;
         }
-        self.sum_seat(holder, seat);
+        // The server may have been down when such a seat became free.
+        let margin = if is_borrowed { BORROW_MARGIN } else { 0 };
+        let end = seat.until.map_or(self.now, |until| until.plus(margin).clamp(seat.counted_from(), self.now));
+        self.sum_seat(holder, seat, end);
         let hold = self.state.hold(holder, seat, is_borrowed);
         let note = self.state.hold_notes.remove(&(holder.id, seat.license, hold.start), self.changes);
         // A product that is told to release its seats does so within a lease, unless it has begun to work again.
@@ -33,7 +36,7 @@ impl Apply<'_> {
         let last = self.state.last_hold.edit(self.changes);
         let number = last.as_ref().map_or(0, |last| last.number + 1).max(self.now.0 * NUMBERS_PER_MILLISECOND);
         *last = Some(Arc::new(LastHold { number }));
-        self.log_hold((holder.va, seat.license), Hold { number, end: self.now, ending: Some(ending), ..hold });
+        self.log_hold((holder.va, seat.license), Hold { number, end, ending: Some(ending), ..hold });
     }
 
     /// An instance has just received seats, `waited` milliseconds after its first attempt.

@@ -45,13 +45,13 @@ impl Apply<'_> {
         self.forget_hold_notes(removed);
     }
 
-    /// Adds the time of a seat to the sums of each day.
-    pub fn sum_seat(&mut self, holder: &Instance, seat: &Seat) {
+    /// Adds the time of a seat until `end` to the sums of each day.
+    pub fn sum_seat(&mut self, holder: &Instance, seat: &Seat, end: Millis) {
         let today = self.now.0 / Millis::DAY;
         let first = (seat.counted_from().0 / Millis::DAY).max(today.saturating_sub(MAX_USAGE_DAYS as u64));
-        for day in first..=today {
+        for day in first..=end.0 / Millis::DAY {
             let start = Millis(day * Millis::DAY);
-            let more = holder.unsummed(seat, start..start.plus(Millis::DAY).min(self.now));
+            let more = holder.unsummed(seat, start..start.plus(Millis::DAY).min(end));
             if self.state.has_seat_history() {
                 self.sum_groups((holder.va, seat.license), day, &self.state.group_names(holder), more.held);
             }
