@@ -26,7 +26,7 @@ type Losses = Vec<(Loss, Millis)>;
 
 /// The losses on one line. `previous` is the term before it.
 fn losses(line: &OrderLine, previous: Option<&OrderLine>) -> Losses {
-    let cancelled = line.cancelled.filter(|_| line.kind != Some(TermKind::Withdrawn));
+    let cancelled = if line.kind == Some(TermKind::Withdrawn) { None } else { line.cancelled };
     let mut losses = Vec::from_iter(cancelled.map(|at| (Loss::Cancellation, at)));
     if line.is_void() {
         return losses;
@@ -75,7 +75,8 @@ impl Limits {
                     limits.final_ends.insert(if line.is_void() { line.start } else { *at });
                 }
             }
-            match line.kind.zip(line.ends()).filter(|_| !line.is_void()) {
+            let kind = if line.is_void() { None } else { line.kind };
+            match kind.zip(line.ends()) {
                 Some((TermKind::Trial, end)) => _ = limits.final_ends.insert(end),
                 Some((TermKind::Monthly, end)) => _ = limits.monthly_ends.insert(end),
                 Some((TermKind::Withdrawn, _)) | None => {}
@@ -91,7 +92,7 @@ impl Limits {
 
     /// A later term limits the earlier ones. Otherwise the month before a refund would give another month of grace.
     fn end(&self, series: u64, end: Millis, has_default_grace: bool) -> Option<TermEnd> {
-        let monthly = self.monthly_ends.range(end..).next().filter(|_| has_default_grace);
+        let monthly = if has_default_grace { self.monthly_ends.range(end..).next() } else { None };
         let limits = [self.final_ends.range(end..).next().copied(), monthly.map(|end| end.plus(MONTHLY_GRACE))];
         let grace_until = limits.into_iter().flatten().min();
         let is_suspended = self.suspended == Some(end);
@@ -143,8 +144,8 @@ impl Book {
         let mut book = Cow::Borrowed(self);
         for (place, line) in self.all_lines().filter(|(_, line)| line.cancelled.is_none()) {
             let is_final = line.next_steps().any(|(at, _)| line.final_ends.contains(&at));
-            let Some((end, (_, left))) = line.end.zip(line.next_steps().last()).filter(|_| is_final) else { continue };
-            if left < line.level(end) {
+            let Some((end, (_, left))) = line.end.zip(line.next_steps().last()) else { continue };
+            if is_final && left < line.level(end) {
                 let line = book.to_mut().line_mut(place);
                 let just_before = Millis(end.0 - 1);
                 line.set_quantity(just_before, left);

@@ -233,6 +233,8 @@ impl Scope<'_> {
         let va = self.state.virtual_account_by_name(license.account, alert.key.source.split('/').nth(1)?)?;
         let recent = self.state.pool_denials(va.id, license.id).rev().take(RECENT_RECORDS);
         let unserved = Vec::from_iter(recent).into_iter().rev().filter(|one| one.outcome != DenialOutcome::Granted);
-        unserved.max_by_key(|record| (record.denials > 0, record.last_attempt)).map(super::denials::who)
+        let latest = unserved.max_by_key(|record| (record.denials > 0, record.last_attempt))?;
+        // The names may have been erased.
+        Some(super::denials::who(latest)).filter(|who| !who.is_empty())
     }
 }

@@ -201,3 +201,34 @@ fn the_history_outlives_its_virtual_account_and_expires() {
         (0, 0)
     );
 }
+
+#[test]
+fn the_jobs_of_a_user_who_is_counted_once_add_up_to_what_the_pool_has_counted() {
+    for seed in 0..20 {
+        let mut model = Model::new(seed);
+        let mut sold = JobPool::seats(TAG, SEATS);
+        sold.policy.counted_by = CountedBy::User;
+        model.pool.sell(vec![sold]);
+        let mut jobs = Vec::new();
+        let mut counted = 0;
+        for _ in 0..100 {
+            let before = model.pool.now;
+            let in_use = model.pool.state.pool(model.pool.va, model.pool.license).unwrap().in_use;
+            model.pool.now += model.below(3 * Millis::HOUR);
+            let (user, count) = (["ann", "bob"][model.below(2) as usize], 1 + model.below(3));
+            let index = model.below(8) as usize;
+            if index >= jobs.len() {
+                jobs.push((model.pool.start("desk", ""), user));
+                assert_eq!(model.pool.request(jobs[jobs.len() - 1].0, user, (TAG, count), false), None);
+            } else if count == 1 {
+                model.pool.end(jobs.swap_remove(index).0);
+            } else {
+                assert_eq!(model.pool.request(jobs[index].0, jobs[index].1, (TAG, count), false), None);
+            }
+            let JobPool { state, va, license, now } = &model.pool;
+            counted += in_use * (now - before);
+            let running = state.running_use(*va, *license, Millis(0)..Millis(*now)).map(|(_, sum)| sum.held);
+            assert_eq!(state.seat_use(0).map(|sum| sum.held).chain(running).sum::<u64>(), counted, "seed {seed}");
+        }
+    }
+}

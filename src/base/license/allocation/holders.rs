@@ -106,9 +106,19 @@ impl Holders {
 
     /// See [`State::sharer`].
     pub fn sharer(&self, instance: &Instance, license: LicenseId) -> Option<(u64, InstanceId)> {
-        let group = instance.group(license)?;
-        let shares = self.shares.range((group.clone(), 0, InstanceId(0))..(group, u64::MAX, InstanceId(0)));
-        shares.rev().find(|(.., other)| *other != instance.id).map(|(_, count, other)| (*count, *other))
+        self.sharers(instance, license).next_back()
+    }
+
+    /// The other instances that share a license with this one, by their counts and then by their ids.
+    pub fn sharers(
+        &self,
+        instance: &Instance,
+        license: LicenseId,
+    ) -> impl DoubleEndedIterator<Item = (u64, InstanceId)> {
+        let of_group =
+            |group: Group| self.shares.range((group.clone(), 0, InstanceId(0))..(group, u64::MAX, InstanceId(0)));
+        let shares = instance.group(license).into_iter().flat_map(of_group);
+        shares.filter(|(.., other)| *other != instance.id).map(|(_, count, other)| (*count, *other))
     }
 }
 

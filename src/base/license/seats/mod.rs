@@ -133,7 +133,40 @@ impl State {
         license: LicenseId,
         period: Range<Millis>,
     ) -> impl Iterator<Item = (&Instance, SeatUse)> {
-        self.floating_seats(va, license).map(move |(holder, seat, _)| (holder, holder.unsummed(seat, period.clone())))
+        self.floating_seats(va, license).map(move |(holder, seat, _)| {
+            (holder, self.unshared_use(holder, seat, period.clone(), |other| other < holder.id))
+        })
+    }
+
+    /// The use of a seat in `period`, without what it shares with the running holds for which `pays` is true. So the
+    /// products of a user or device that is counted once add up to what the pool has counted.
+    pub(crate) fn unshared_use(
+        &self,
+        holder: &Instance,
+        seat: &Seat,
+        period: Range<Millis>,
+        pays: impl Fn(InstanceId) -> bool,
+    ) -> SeatUse {
+        let from = seat.counted_from().max(period.start);
+        let count = holder.count(seat.license);
+        let mut sum = holder.unsummed(seat, period.clone());
+        let mut others = Vec::new();
+        for (shared, id) in self.index.holders.sharers(holder, seat.license).filter(|(_, id)| pays(*id)) {
+            let Some(other) = self.instance(id).and_then(|other| other.seat(seat.license)) else { continue };
+            let cover = (other.counted_from().max(from), shared.min(count));
+            others.push(cover);
+            if cover == (from, count) {
+                break;
+            }
+        }
+        others.sort_unstable();
+        let mut covered = 0;
+        for (start, shared) in others {
+            let time = period.end.0.saturating_sub(start.0);
+            sum.held = sum.held.saturating_sub(time.saturating_mul(shared.saturating_sub(covered)));
+            covered = covered.max(shared);
+        }
+        sum
     }
 
     /// The groups that the seat-hours of a product count for. A product in no group has one empty name.

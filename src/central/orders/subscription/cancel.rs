@@ -41,7 +41,9 @@ impl Update<'_> {
             }
         }
         self.book.edit(self.book.newest(item), self.change, |line| {
-            if let Some(end) = line.end.filter(|_| line.cancelled.is_none()) {
+            if let Some(end) = line.end
+                && line.cancelled.is_none()
+            {
                 line.cancelled = Some(end);
                 line.final_ends.remove(&end);
             }

@@ -81,7 +81,9 @@ impl Update<'_> {
             let quantity = quantities.get(self.book.line(self.book.newest(item)).tag.as_str()).copied();
             let known = self.state(item);
             (known.license_time, known.cancellation_time, known.suspension_time) = (time, time, time);
-            if let Some(quantity) = quantity.filter(|_| state.gives_licenses()) {
+            if let Some(quantity) = quantity
+                && state.gives_licenses()
+            {
                 known.quantities = vec![QuantityEvent { time, from: now, quantity, renewal_end: None }];
             }
         }

@@ -145,7 +145,12 @@ impl Advice<'_> {
         // Without advice, the denials are the news.
         let (first, last) = if self.is_undecided() { (self.denials(), None) } else { (None, self.denials()) };
         facts.extend(first);
-        facts.push(format!("{evidence}, with {} purchased", self.purchased()));
+        let lapsed = self.sum(|one| one.holding.pool.held()) - self.purchased();
+        facts.push(match self.purchased() {
+            purchased if self.expiry.is_none() => format!("{evidence}, with {purchased} purchased"),
+            0 => format!("{evidence}, with {lapsed} expired"),
+            purchased => format!("{evidence}, with {purchased} purchased and {lapsed} expired"),
+        });
         let is_expiring = self.to_renew > self.expired;
         let has_single_days = last.is_some() && self.missing() == 0;
         let has_substitutes =

@@ -51,10 +51,14 @@ impl Apply<'_> {
         let first = (seat.counted_from().0 / Millis::DAY).max(today.saturating_sub(MAX_USAGE_DAYS as u64));
         for day in first..=end.0 / Millis::DAY {
             let start = Millis(day * Millis::DAY);
-            let more = holder.unsummed(seat, start..start.plus(Millis::DAY).min(end));
-            if self.state.has_seat_history() {
-                self.sum_groups((holder.va, seat.license), day, &self.state.group_names(holder), more.held);
+            let period = start..start.plus(Millis::DAY).min(end);
+            if !self.state.has_seat_history() {
+                self.add_use(holder.unsummed(seat, period));
+                continue;
             }
+            // The hold that ends last pays for the time that several share.
+            let more = self.state.unshared_use(holder, seat, period, |_| true);
+            self.sum_groups((holder.va, seat.license), day, &self.state.group_names(holder), more.held);
             self.add_use(more);
         }
     }
