@@ -12,9 +12,9 @@ fn a_denial_a_reservation_and_the_order_take_at_most_three_clicks() {
     let browser = lab.administrator(&driver);
     let json = |line: &str| lab.json(PRIMARY, &Vec::from_iter(line.split(' ')));
     until("the jobs", || json("license demand").as_array().unwrap().len() == 3);
-    let to_buy = json("license show CALL_ANALYSIS")["advice"]["toBuy"].take();
-    // Five users share three seats, but only since today.
-    assert_eq!(to_buy, 0);
+    // Four of the five nights needed a fourth seat.
+    let to_buy = 1;
+    until("the needs of the nights", || json("license show CALL_ANALYSIS")["advice"]["toBuy"] == to_buy);
     assert_eq!(json("report show forecast --search CALL_ANALYSIS")[0]["buyFor90Days"], to_buy);
     json("sync now");
     let renewals: Value = serde_json::from_str(&lab.central(&["renewals", "-o", "json"])).unwrap();
@@ -36,7 +36,7 @@ fn a_denial_a_reservation_and_the_order_take_at_most_three_clicks() {
             browser.press("All denials and waits");
             browser.until_says("Who was denied a license or had to wait");
         });
-        task("order", "Too early to tell", &|| {
+        task("order", "Buy 1: you needed 4 seats or more on", &|| {
             browser.press("Order list");
             browser.until_at("/reports/order-list");
         });
