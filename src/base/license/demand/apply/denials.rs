@@ -37,8 +37,10 @@ impl Apply<'_> {
             let has_same_reason = earlier.reason.as_str() == record.reason.as_str();
             // A fast loop is logged once a minute, so that it neither pushes out nor outweighs other requests.
             let is_same_minute = earlier.last_attempt.0 / Millis::MINUTE == self.now.0 / Millis::MINUTE;
-            // A product that keeps asking needs its seats on each day.
-            let is_new_day = self.state.has_seat_history() && earlier.last_attempt.0 / Millis::DAY < self.state.today();
+            // A product that keeps asking for floating seats needs them on each day.
+            let license = record.license.and_then(|id| self.state.license(id));
+            let has_need = self.state.has_seat_history() && license.is_some_and(|known| known.policy.lease_seconds > 0);
+            let is_new_day = has_need && earlier.last_attempt.0 / Millis::DAY < self.state.today();
             let is_same_request = has_same_reason && earlier.count == record.count && (is_retried || is_same_minute);
             is_logged = is_same_request && !is_new_day;
             if is_retried && (has_wait || has_same_reason) {
