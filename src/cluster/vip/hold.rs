@@ -200,7 +200,8 @@ impl Loop {
         let Some(open) = &mut self.open else { return Ok(()) };
         let age = open.since.elapsed();
         let outlasts = lease > open.renewed + Duration::from_secs(LIFETIME.into());
-        if open.renewed.elapsed() >= RENEW && (lease != open.lease || outlasts) {
+        let renews = open.renewed.elapsed() >= RENEW && (lease != open.lease || outlasts);
+        if renews {
             self.driver.renew(&open.addresses)?;
             open.renewed = Instant::now();
             open.lease = lease;
@@ -209,7 +210,8 @@ impl Loop {
             Some(after) => age >= Duration::from_millis(*after),
             None => open.announced_at.elapsed() >= ANNOUNCE_EVERY,
         };
-        if is_due {
+        // When the lease runs out, a pair needs the ARP budget for its claim. So a repeat waits for a renewal.
+        if is_due && (renews || age < SETTLE) {
             open.announced += 1;
             open.announced_at = Instant::now();
             open.owes_announcement = true;

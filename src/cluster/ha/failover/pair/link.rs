@@ -55,6 +55,8 @@ pub(super) struct Link<'a> {
     turn: usize,
     /// How many more requests that host gets without an answer.
     chances: u32,
+    /// Whether the ARP budget has withheld a request of the watch since the last call of `listen`.
+    was_withheld: bool,
     peer_answered: Option<Instant>,
     responders: Option<Responders>,
 }
@@ -76,6 +78,7 @@ impl<'a> Link<'a> {
             neighbours: BTreeMap::new(),
             turn: 0,
             chances: 0,
+            was_withheld: false,
             peer_answered: None,
             responders: None,
         }
@@ -90,7 +93,8 @@ impl<'a> Link<'a> {
         let vip = addresses.vip.filter(|_| self.shows_vip());
         let frames = self.frames(vip).unwrap_or_else(|error| self.close(&error));
         let now = Instant::now();
-        let mut heard = Heard { other_packets: vip::packets_beside_watch(), ..Heard::default() };
+        let was_withheld = std::mem::take(&mut self.was_withheld);
+        let mut heard = Heard { other_packets: vip::packets_beside_watch(), was_withheld, ..Heard::default() };
         if let Some(tiebreaker) = addresses.tiebreaker
             && self.responders.as_ref().is_none_or(|responders| responders.tiebreaker != tiebreaker)
         {
@@ -180,8 +184,13 @@ impl<'a> Link<'a> {
             None if self.watches => Ok(()),
             None => self.check(addresses),
         };
-        // For the rules, this is a lost packet.
         if let Err(error) = sent {
+            // Any other error counts as a lost packet.
+            if orders.round.is_some() && error.kind() == io::ErrorKind::WouldBlock {
+                self.was_withheld = true;
+                // The host was not asked, so it keeps its turn.
+                self.chances += 1;
+            }
             tracing::debug!(%error, "a packet could not be sent on the public link");
         }
     }

@@ -50,7 +50,7 @@ pub(super) struct Rules {
     /// The last round, and its time.
     round: Option<(Round, Instant)>,
     answered: Option<Instant>,
-    /// The rounds since the last answer.
+    /// The requests since the last answer.
     unanswered: u32,
     is_watching: bool,
     /// When `is_watching` has last changed.
@@ -203,6 +203,9 @@ impl Rules {
                 let why = self.blind_spot.take().map_or_else(|| self.why_blind(view, was_paused), |doubt| doubt.why);
                 self.blind_spot = Some(Doubt { at: *now, why });
             }
+        }
+        if heard.was_withheld {
+            self.unanswered = self.unanswered.saturating_sub(1);
         }
         if watches && (was_paused || self.is_cut_off()) {
             self.hindered = Some(*now);

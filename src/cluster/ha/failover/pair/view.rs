@@ -78,6 +78,8 @@ pub(super) struct Heard {
     pub holder: bool,
     /// The ARP packets that this node has sent in the last second, apart from its watch.
     pub other_packets: usize,
+    /// The ARP budget has withheld the request of the last round, so no answer is missing.
+    pub was_withheld: bool,
 }
 
 impl Heard {
