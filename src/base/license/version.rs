@@ -122,6 +122,18 @@ impl State {
         self.data_version() >= 10
     }
 
+    /// Whether all nodes leave a freed seat to others, and count denied users as waiting for an idle seat.
+    #[must_use]
+    pub fn has_freed_seats(&self) -> bool {
+        self.data_version() >= 10
+    }
+
+    /// Whether all nodes let a rule file name a group without owning its members.
+    #[must_use]
+    pub fn has_external_groups(&self) -> bool {
+        self.data_version() >= 10
+    }
+
     /// Whether all nodes support secrets of [`crate::MAX_LONG_SECRET`] bytes.
     #[must_use]
     pub fn has_long_secrets(&self) -> bool {
