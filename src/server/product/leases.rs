@@ -5,7 +5,7 @@ use super::Code;
 use super::context::{ProductContext, Serving};
 use super::copies::Copies;
 use super::idle::IdleReports;
-use super::queue::Pace;
+use super::queue::{Pace, Ranks};
 use license::{Command, InstanceId, LEASES_PER_COMMAND, Millis, Seat, Silent, State, UPKEEP};
 use net::Problem;
 use parking_lot::Mutex;
@@ -31,6 +31,7 @@ pub struct Leases {
     freed: Notify,
     /// Seats or places may have become free.
     pub(super) moved: Notify,
+    pub(super) ranks: Ranks,
     pub(super) copies: Copies,
     pub(super) idle: IdleReports,
 }
@@ -57,6 +58,7 @@ impl Leases {
             holders: Mutex::default(),
             freed: Notify::new(),
             moved: Notify::new(),
+            ranks: Ranks::default(),
             copies: Copies::default(),
             idle: IdleReports::default(),
         }
@@ -87,8 +89,8 @@ impl Leases {
     }
 
     /// How long a waiter pauses before it asks for its place again.
-    pub(super) fn pause_ms(&self, id: InstanceId, place: u64, longest: u64) -> u64 {
-        self.holders.lock().entry(id).or_insert_with(Holder::new).pace.pause_ms(place, longest)
+    pub(super) fn pause_ms(&self, id: InstanceId, rank: u64, longest: u64) -> u64 {
+        self.holders.lock().entry(id).or_insert_with(Holder::new).pace.pause_ms(rank, longest)
     }
 
     /// Frees the seats of silent holders, and chooses idle ones, while this node is active. Never returns.

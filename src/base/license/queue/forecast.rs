@@ -24,7 +24,7 @@ pub(crate) type CapRank = Option<(u64, RuleTarget)>;
 
 /// What a cap still allows.
 pub(crate) struct CapLeft {
-    target: RuleTarget,
+    pub target: RuleTarget,
     pub rank: CapRank,
     pub left: u64,
 }
@@ -187,8 +187,18 @@ impl<'a> Forecast<'a> {
 
     /// The first cap that a count would exceed.
     pub fn blocking_cap(&mut self, instance: &Instance, license: LicenseId, count: u64) -> Option<CapRank> {
+        self.full_caps(instance, license, count).into_iter().map(|cap| cap.rank).min()
+    }
+
+    /// All caps that a count would exceed.
+    pub fn full_caps(&mut self, instance: &Instance, license: LicenseId, count: u64) -> SmallVec<[CapLeft; 2]> {
         let increase = self.increase(instance, license, count);
-        self.caps(instance, license).into_iter().filter(|cap| cap.left < increase).map(|cap| cap.rank).min()
+        self.caps(instance, license).into_iter().filter(|cap| cap.left < increase).collect()
+    }
+
+    /// Whether the pool is too small for a count, whatever the caps allow.
+    pub fn lacks_seats(&mut self, instance: &Instance, license: LicenseId, count: u64) -> bool {
+        self.needed(instance, license, count) > self.room(instance, license, &[])
     }
 
     /// By how much `count` exceeds what an instance holds or is kept for it.

@@ -12,6 +12,7 @@ mod holdings;
 mod idle;
 mod limits;
 mod plan;
+mod ranks;
 mod records;
 mod turn;
 
@@ -23,7 +24,6 @@ pub(crate) use turn::{Admission, Turn};
 
 use crate::basics::{InstanceId, LicenseId, Millis, VirtualAccountId};
 use crate::products::Instance;
-use crate::seats::IDLE_JOB_SECONDS;
 use crate::state::State;
 use imbl::OrdMap;
 use smallvec::{SmallVec, smallvec};
@@ -74,12 +74,14 @@ pub(crate) struct Demand<'a> {
 impl Demand<'_> {
     /// Whether both lack the same in every forecast, as the jobs of one batch do.
     fn is_like(&self, other: &Self) -> bool {
-        let is_plain = |instance: &Instance| {
-            let is_shared = instance.holder.as_ref().is_some_and(|holder| !holder.shared.is_empty());
-            instance.usage.is_empty() && instance.duplicate.is_none() && !is_shared
-        };
         let is_same = self.counts == other.counts && self.instance.targets().eq(other.instance.targets());
-        is_same && is_plain(self.instance) && is_plain(other.instance)
+        is_same && self.is_plain() && other.is_plain()
+    }
+
+    /// Whether its counts and the targets of its instance alone decide what it lacks.
+    fn is_plain(&self) -> bool {
+        let is_shared = self.instance.holder.as_ref().is_some_and(|holder| !holder.shared.is_empty());
+        self.instance.usage.is_empty() && self.instance.duplicate.is_none() && !is_shared
     }
 
     /// The parts of one request have the same ticket.
@@ -183,10 +185,17 @@ impl State {
     #[must_use]
     pub fn waits_at(&self, id: InstanceId, now: Millis) -> Option<u64> {
         let (waiter, instance) = self.waiter(id).zip(self.instance(id))?;
-        let places = waiter.counts.iter().map(|(license, _)| self.place(waiter, *license));
         if !self.goes_on_waiting(instance, waiter, now) {
             return None;
         }
+        self.queue_position(id)
+    }
+
+    /// The same position, even if the turn of the instance has come.
+    #[must_use]
+    pub fn queue_position(&self, id: InstanceId) -> Option<u64> {
+        let waiter = self.waiter(id)?;
+        let places = waiter.counts.iter().map(|(license, _)| self.place(waiter, *license));
         if self.waits_separately(id) { places.min() } else { places.max() }
     }
 
@@ -194,7 +203,7 @@ impl State {
     /// lease in seconds.
     pub fn leases(&self) -> impl Iterator<Item = (InstanceId, u64)> + Send + '_ {
         let places = self.waiters().map(|waiter| (waiter.instance, waiter.lease_seconds));
-        let jobs = self.index.jobs.iter().map(|id| (*id, IDLE_JOB_SECONDS));
+        let jobs = self.index.jobs.iter().map(|id| (*id, self.seatless_lease(*id)));
         merged(merged(self.seat_holders(), places, u64::min), jobs, |busy, _| busy)
     }
 }

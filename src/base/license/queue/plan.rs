@@ -92,7 +92,7 @@ impl<'a> Plan<'a> {
     }
 
     /// Whether a demand can be served without the seats that stay in use.
-    fn collects(&mut self, demand: &Demand<'a>) -> bool {
+    pub fn collects(&mut self, demand: &Demand<'a>) -> bool {
         if !self.stalled.fits(demand.instance, &demand.counts) {
             if self.unwinding.obstacle(demand).is_some() {
                 return false;
@@ -109,7 +109,8 @@ impl<'a> Plan<'a> {
                 || Forecast::now(self.state, self.va).forbids_substitute(instance, counts))
     }
 
-    fn keep(&mut self, demand: &Demand<'a>) {
+    /// Keeps what is due to a demand, and returns the licenses of which it has kept seats.
+    pub fn keep(&mut self, demand: &Demand<'a>) -> SmallVec<[LicenseId; 2]> {
         let instance = demand.instance;
         let blocking_cap =
             demand.counts.iter().filter_map(|&(license, count)| self.now.blocking_cap(instance, license, count)).min();
@@ -120,14 +121,17 @@ impl<'a> Plan<'a> {
         };
         // Seats that it may not take would only be idle.
         let is_blocked = blocking_cap.is_some() || self.lacks_substitute(demand);
+        let mut kept = SmallVec::new();
         for &(license, count) in &demand.counts {
             let is_due = bottlenecks.is_empty() || bottlenecks.iter().any(|(scarce, _)| *scarce == license);
             if is_due && !is_blocked {
                 self.now.keep(instance, license, count);
                 self.next_round.keep(instance, license, count);
+                kept.push(license);
             } else {
                 self.now.keep_caps(instance, license, count, blocking_cap.as_ref());
             }
         }
+        kept
     }
 }

@@ -1,6 +1,7 @@
 //! Random sites keep the properties of the queue. `LICRAFT_TEST_ALL=1` tries more seeds.
 
 mod allocation;
+mod pacing;
 
 use super::oracle::{Counts, Kind, LICENSES, NAMES, Product, Site, Target, Wish};
 use super::{Farm, LETTERS, Response, seat};
