@@ -2,7 +2,8 @@
 //!
 //! A signed answer comes only from a command that was committed after the request arrived. Data that is only read from
 //! the state decides which key must verify a request and which limits apply, but never what is granted. Seats are
-//! renewed without a command, after a quorum has confirmed that this node leads.
+//! renewed without a command, after a quorum has confirmed that this node leads. A job beyond the limit of its token is
+//! refused in the same way.
 
 mod answer;
 mod binding;
@@ -14,6 +15,7 @@ mod devices;
 mod files;
 mod handler;
 mod idle;
+mod job_limit;
 mod keyring;
 mod leases;
 mod pools;

@@ -221,7 +221,7 @@ impl Service {
             devices: registration.devices,
             former_key: registration.former_key,
         };
-        let outcome = self.propose("product", command).await?;
+        let outcome = self.register(&token_hash, command).await?;
         self.note_rejection(&outcome, &token_hash, &product, source).await;
         self.registered(&ask, outcome, &envelope.key)
     }
@@ -555,7 +555,7 @@ impl Service {
         self.context.ledger.submit(request).await.map_err(|error| self.not_committed(error))
     }
 
-    fn not_committed(&self, error: ProposeError) -> Problem {
+    pub(super) fn not_committed(&self, error: ProposeError) -> Problem {
         match error {
             ProposeError::NotActive { active } => self.standby(active),
             ProposeError::Busy { retry_after_ms } => {

@@ -8,6 +8,7 @@ mod agent;
 mod devices;
 mod errors;
 mod growth;
+mod jobs;
 mod life;
 mod listener;
 mod load;

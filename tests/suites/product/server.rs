@@ -15,7 +15,7 @@ use licraft::pki::tls::{Identity, ServerTls};
 use licraft::ledger::{self, Ledger, MemoryLedger, Observer, ProposeError};
 use licraft::product::{ProductContext, Routers, Serving, ServingGuard, routers, token_hash};
 use licraft::telemetry::Metrics;
-use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::atomic::{AtomicI64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
@@ -56,12 +56,17 @@ pub struct Checker {
     /// While a test writes to it, commands that end leases have no outcome.
     pub hold: tokio::sync::RwLock<()>,
     pub held: tokio::sync::Notify,
+    /// How many registrations were proposed.
+    pub registrations: AtomicUsize,
 }
 
 #[async_trait::async_trait]
 impl Observer for Checker {
     async fn submitted(&self, request: &Request) {
         assert_eq!(request.id, None);
+        if matches!(request.command, Command::Register { .. }) {
+            self.registrations.fetch_add(1, Ordering::SeqCst);
+        }
         if matches!(request.command, Command::EndLeases { .. }) {
             self.held.notify_one();
             drop(self.hold.read().await);

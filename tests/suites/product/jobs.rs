@@ -1,0 +1,100 @@
+//! How the server treats jobs that wait: for a seat, or for room under the limit of their token.
+
+use super::client::{Answer, Client, authorize, numbered, register};
+use super::server::{BASE, Fault, Site};
+use aws_lc_rs::hmac;
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD as B64;
+use licraft::license::{Command, OverUse, Policy, SeatRule};
+use licraft::pki::jws::{Algorithm, SigningKey};
+use licraft::raft::Ledger;
+use serde_json::{Value, json};
+use std::sync::atomic::Ordering::SeqCst;
+
+const JOB_TOKEN: &str = "token-for-jobs";
+
+/// A site with two seats of BASE, and a token for `limit` jobs.
+fn site_for_jobs(limit: u64) -> Site {
+    let site = Site::new();
+    site.set_policy(Policy { over_use: OverUse::Refuse, lease_seconds: 600, ..Policy::default() });
+    site.ledger.must(Command::ForJobs { command: site.token_command(site.va, JOB_TOKEN, limit, 30, false).into() });
+    site
+}
+
+fn new_key() -> SigningKey {
+    SigningKey::generate(Algorithm::Es256).unwrap()
+}
+
+async fn register_job(client: &Client, key: &SigningKey) -> Answer {
+    let mut request = register(key, "JOB");
+    request["token"] = JOB_TOKEN.into();
+    client.request(key, None, &request).await
+}
+
+/// Starts a job that waits for one seat, and returns the response.
+async fn start_job(client: &Client, user: &str) -> Value {
+    let key = new_key();
+    let registered = register_job(client, &key).await.value;
+    let mut request = authorize(1, &[(BASE, 1)]);
+    request["can"] = json!(["seats"]);
+    request["wait"] = true.into();
+    request["user"] = user.into();
+    client.request(&key, Some(registered["instance"].as_str().unwrap()), &request).await.value
+}
+
+/// The payload of the response to the first poll of a queued job.
+async fn poll(client: &Client, queued: &Value) -> Value {
+    let key = hmac::Key::new(hmac::HMAC_SHA256, &B64.decode(queued["seat_key"].as_str().unwrap()).unwrap());
+    let header = json!({"alg": "HS256", "typ": "licraft-renewal+jws", "kid": queued["instance"]});
+    let payload =
+        json!({"type": "renew-seats", "protocol": 1, "nonce": "0123456789abcdef", "counter": 1, "wait": true});
+    let [protected, payload] = [header, payload].map(|part| B64.encode(part.to_string()));
+    let signature = B64.encode(hmac::sign(&key, format!("{protected}.{payload}").as_bytes()));
+    let body = json!({"protected": protected, "payload": payload, "signature": signature});
+    let url = format!("{}/SmartTransport", client.base);
+    let response: Value = client.http.post(url).json(&body).send().await.unwrap().json().await.unwrap();
+    serde_json::from_slice(&B64.decode(response["payload"].as_str().unwrap()).unwrap()).unwrap()
+}
+
+#[tokio::test]
+async fn a_job_behind_capped_jobs_keeps_its_poll_open_while_they_pause() {
+    let site = site_for_jobs(0);
+    let license = site.ledger.state().license_by_tag(site.account, BASE).unwrap().id;
+    let rule = SeatRule::Cap;
+    site.ledger.must(Command::SetSeatRule { va: site.va, license, rule, name: "batch".into(), count: Some(1) });
+    let node = site.serve().await;
+    let client = Client::new(&node);
+    start_job(&client, "ann").await;
+    let mut capped = Value::Null;
+    for _ in 0..=20 {
+        capped = start_job(&client, "batch").await;
+    }
+    let bob = start_job(&client, "bob").await;
+
+    let capped = poll(&client, &capped).await;
+    assert!(capped["place"] == 20 && capped["pause_ms"].as_u64() > Some(0), "{capped}");
+    let bob = poll(&client, &bob).await;
+    assert!(bob["place"] == 21 && bob["pause_ms"] == 0, "{bob}");
+}
+
+#[tokio::test]
+async fn a_job_beyond_the_limit_of_its_token_is_refused_without_a_registration_in_the_log() {
+    let site = site_for_jobs(1);
+    let node = site.serve().await;
+    let client = Client::new(&node);
+    let [running, surplus] = [new_key(), new_key()];
+    let registered = register_job(&client, &running).await.value;
+    for _ in 0..2 {
+        let refused = register_job(&client, &surplus).await;
+        assert!(refused.signed && refused.code() == "token-exhausted", "{refused:?}");
+    }
+    assert_eq!(site.ledger.observer.registrations.load(SeqCst), 1);
+
+    site.ledger.fail_next([Fault::NotActive]);
+    assert_eq!(register_job(&client, &surplus).await.code(), "standby", "only a confirmed leader refuses");
+    assert_eq!(register_job(&client, &running).await.value["repeated"], true);
+
+    let end = numbered("deregister", 1, json!({}));
+    assert_eq!(client.request(&running, registered["instance"].as_str(), &end).await.status, 200);
+    assert_eq!(register_job(&client, &surplus).await.status, 200);
+}
