@@ -1,6 +1,7 @@
 //! Compares two programs: `cargo bench --profile dev --bench cluster -- compare PROGRAM_A PROGRAM_B`. Each one runs a
 //! cluster of its own, and only one of the two has work at a time.
 
+use super::backlog::Backlog;
 use super::rest::Rest;
 use super::sites::Sites;
 use super::system::{BASE, System, number, report, version};
@@ -36,6 +37,7 @@ enum Part {
     Memory,
     Restart,
     Lists,
+    Backlog,
 }
 
 struct Size {
@@ -93,6 +95,13 @@ pub fn run(args: &[String], runtime: &Runtime) -> Result<()> {
     }
     if wanted(Part::Lists) {
         lists(&mut both()?, &size, quick, runtime)?;
+    }
+    if wanted(Part::Backlog) {
+        let [a, b] = &mut both()?;
+        let mut sides = [Backlog::new(a, quick)?, Backlog::new(b, quick)?];
+        // A round takes minutes.
+        let rows = turns::measure(&mut sides, if quick { 1 } else { 3 }, |side, _| side.measure())?;
+        turns::print("Behind the jobs of a capped user", &rows);
     }
     Ok(())
 }

@@ -5,6 +5,7 @@
 //! `-- headline PROGRAM` measures the figures of docs/performance.md; `benches/run` builds and runs it.
 //! `-- compare PROGRAM_A PROGRAM_B` compares two programs in turns.
 
+mod backlog;
 mod compare;
 mod disk;
 mod etcd;

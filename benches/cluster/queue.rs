@@ -17,32 +17,42 @@ const HAND_OVERS: usize = 40;
 /// The jobs of a burst, their seats, and how long each one works.
 const BURST: (u32, u32, Duration) = (200, 10, Duration::from_millis(250));
 
-pub fn measure(runs: usize, quick: bool) -> Result<Vec<Row>> {
-    licraft::net::raise_file_limit();
-    let (mut system, many) = (System::build()?, if quick { 100 } else { 5_000 });
-    for (tag, quantity) in [("ONE", 1), ("FEW", BURST.1 as usize), ("MANY", many)] {
-        let what =
-            format!("entitle --license {tag} --name {tag} --quantity {quantity} --over-use refuse --lease {LEASE}");
-        let to = ["--smart-account", "Example Corp", "--virtual-account", "Headquarters"];
-        system.central(&what.split(' ').chain(to).collect::<Vec<_>>())?;
+/// Opens jobs with one token.
+pub struct Jobs {
+    token: Value,
+}
+
+impl Jobs {
+    /// Buys pools of floating seats, each a tag with its quantity, and creates the token.
+    pub fn new(system: &mut System, pools: &[(&str, usize)], lease: u64) -> Result<Self> {
+        licraft::net::raise_file_limit();
+        for (tag, quantity) in pools {
+            let what =
+                format!("entitle --license {tag} --name {tag} --quantity {quantity} --over-use refuse --lease {lease}");
+            let to = ["--smart-account", "Example Corp", "--virtual-account", "Headquarters"];
+            system.central(&what.split(' ').chain(to).collect::<Vec<_>>())?;
+        }
+        system.start_central()?;
+        system.until("a synchronization", |system| system.run(&["sync", "now"]).ok())?;
+        let token = system.run(&["token", "create", "--ephemeral", "--max-uses", "0", "-o", "json"])?;
+        Ok(Self { token: serde_json::from_slice(&token)? })
     }
-    system.start_central()?;
-    system.until("a synchronization", |system| system.run(&["sync", "now"]).ok())?;
-    let made: Value =
-        serde_json::from_slice(&system.run(&["token", "create", "--ephemeral", "--max-uses", "0", "-o", "json"])?)?;
-    let job = || {
-        let [url, ca] = ["url", "ca"].map(|name| format!("{name}={}", made[name].as_str().unwrap_or_default()));
-        let job = Client::open_job(Setup::parse([
-            &*url,
-            &ca,
-            "ephemeral=true",
-            "pid=P",
-            "product_type=P",
-            "software_version=1",
-        ])?)?;
-        job.call(Call::Register { token: made["token"].as_str().context("no token")?.into(), new_key: false })?;
+
+    /// A registered job.
+    pub fn open(&self, user: Option<&str>) -> Result<Client> {
+        let [url, ca] = ["url", "ca"].map(|name| format!("{name}={}", self.token[name].as_str().unwrap_or_default()));
+        let user = user.map(|user| format!("user={user}"));
+        let settings = [&*url, &ca, "ephemeral=true", "pid=P", "product_type=P", "software_version=1"];
+        let job = Client::open_job(Setup::parse(settings.into_iter().chain(user.as_deref()))?)?;
+        job.call(Call::Register { token: self.token["token"].as_str().context("no token")?.into(), new_key: false })?;
         Ok(job)
-    };
+    }
+}
+
+pub fn measure(runs: usize, quick: bool) -> Result<Vec<Row>> {
+    let (mut system, many) = (System::build()?, if quick { 100 } else { 5_000 });
+    let jobs = Jobs::new(&mut system, &[("ONE", 1), ("FEW", BURST.1 as usize), ("MANY", many)], LEASE)?;
+    let job = || jobs.open(None);
     let [alone, handed] = hand_overs(job()?, job()?, runs * HAND_OVERS)?;
     let bursts = (0..runs).map(|_| burst(&job)).collect::<Result<_>>()?;
     let node = system.pid(&system.active()?)?;
@@ -61,11 +71,11 @@ pub fn measure(runs: usize, quick: bool) -> Result<Vec<Row>> {
     ])
 }
 
-fn one(tag: &str) -> Vec<LicenseCount> {
+pub fn one(tag: &str) -> Vec<LicenseCount> {
     vec![LicenseCount { tag: tag.into(), count: 1 }]
 }
 
-fn joined<T>(thread: ScopedJoinHandle<'_, Result<T>>) -> Result<T> {
+pub fn joined<T>(thread: ScopedJoinHandle<'_, Result<T>>) -> Result<T> {
     thread.join().map_err(|_| anyhow!("a job has panicked"))?
 }
 
