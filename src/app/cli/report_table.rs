@@ -49,7 +49,7 @@ pub struct Args {
     /// Print only the first rows, at most 10,000.
     #[arg(long, value_name = "N", requires = "name")]
     max_rows: Option<u64>,
-    /// Print CSV, as the web UI exports it.
+    /// Print CSV, with the columns of the web UI's export.
     #[arg(long, requires = "name")]
     csv: bool,
 }
