@@ -1,4 +1,4 @@
-//! Chooses the user and the host that a product sends: the configured names, or those of the operating system.
+//! Chooses the user, the host and the label that a product sends: the configured names, or those of its environment.
 
 use crate::record::{Record, Wanted};
 use crate::{Core, Now, Product};
@@ -11,6 +11,9 @@ pub struct LocalIdentity {
     /// The default names. Empty: turned off. `None`: the process goes on with the names of its directory.
     pub login: Option<String>,
     pub host: Option<String>,
+    pub label: Option<String>,
+    /// The process only looks after the licenses of its directory, so it takes no label from its environment.
+    pub keeps_label: bool,
     /// [`Product::host_name`] is the name of the machine, and not somebody's choice.
     pub host_is_default: bool,
     /// The token of a job, if it does not come from the connection string.
@@ -42,6 +45,25 @@ impl Record {
 
     pub(super) fn configured_user(&self) -> &str {
         if self.user_is_login { "" } else { &self.user }
+    }
+
+    /// The label of a process with this setting, and whether it is a default.
+    pub(super) fn choose_label(&self, setting: Option<String>) -> (String, bool) {
+        let is_configured = !self.configured_label().is_empty();
+        let stored = (self.label.clone(), self.label_is_default);
+        match (setting, &self.local.label) {
+            (Some(label), _) if !label.is_empty() => (label, false),
+            (None, None) => stored,
+            (None, Some(_)) if is_configured => stored,
+            // Another label would end the borrowed licenses, and a traveller could not get them again.
+            _ if !is_configured && self.may_have_borrowed() => stored,
+            (_, Some(default)) => (default.clone(), !default.is_empty()),
+            (Some(_), None) => (String::new(), false),
+        }
+    }
+
+    pub(super) fn configured_label(&self) -> &str {
+        if self.label_is_default { "" } else { &self.label }
     }
 
     fn may_have_borrowed(&self) -> bool {

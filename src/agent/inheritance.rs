@@ -127,9 +127,9 @@ impl Core {
     fn has_identity_of(&self, job: &OuterJob) -> bool {
         let Some(granted) = &job.identity else { return true };
         let user = self.record.configured_user();
-        let label = &self.record.label;
+        let label = self.record.configured_label();
         (user.is_empty() || user.to_lowercase() == granted.user.to_lowercase())
-            && (label.is_empty() || *label == granted.label)
+            && (label.is_empty() || label == granted.label)
             && self.token_hashes().next().is_none_or(|token| granted.tokens.contains(&token))
     }
 

@@ -198,6 +198,9 @@ pub(super) struct Record {
     pub local: crate::LocalIdentity,
     #[serde(default)]
     pub label: String,
+    /// `label` comes from the environment, and is not a setting.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub label_is_default: bool,
     #[serde(default)]
     pub device: Option<UdiMember>,
     #[serde(default)]
@@ -347,12 +350,13 @@ impl Record {
             self.proxy = settings.proxy.filter(|proxy| !proxy.is_empty());
         }
         let (user, user_is_login) = self.choose_user(settings.user);
-        let label = settings.label.unwrap_or(self.label.clone());
+        let (label, label_is_default) = self.choose_label(settings.label);
         if (&user, &label) != (&self.user, &self.label) {
             self.renamed = true;
             self.forget_holder();
         }
         self.user_is_login = user_is_login;
+        self.label_is_default = label_is_default;
         (self.user, self.label) = (user, label);
         self.device = settings.device.or(self.device.take());
         self.private = settings.private.unwrap_or(self.private);

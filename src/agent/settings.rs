@@ -21,7 +21,7 @@ pub struct Settings {
     pub device: Option<UdiMember>,
     /// The user of the product: a name or a pseudonym. Empty: none, or the login name for a checkout or a job.
     pub user: Option<String>,
-    /// The group of products for which an administrator can reserve seats. Empty: none.
+    /// The group of products for which an administrator can reserve seats. Empty: `LICRAFT_LABEL`, or none.
     pub label: Option<String>,
     /// How long one call keeps trying. It is not stored; the default is 30 s.
     pub timeout_ms: Option<u64>,

@@ -16,6 +16,7 @@ mod state;
 mod terms;
 mod time;
 mod trust;
+mod variables;
 
 use crate::{Rule, Run};
 use license::Millis;
@@ -49,6 +50,7 @@ pub fn rules() -> Vec<Rule> {
         identity::RULES,
         idle::RULES,
         environment::RULES,
+        variables::RULES,
     ]
     .concat()
 }

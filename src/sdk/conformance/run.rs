@@ -281,6 +281,8 @@ impl Run {
             .args(settings)
             .env_remove(client::SEATS_VARIABLE)
             .env_remove(client::identity::PRIVATE_VARIABLE)
+            .env_remove(client::identity::LABEL_VARIABLE)
+            .env_remove(client::borrowing::BORROW_VARIABLE)
             .env_remove("LICRAFT_PROXY")
             .env_remove("LICRAFT_NO_PROXY")
             .envs(&self.variables)

@@ -27,7 +27,7 @@ type Config struct {
 
 	PID, SN                                string   // The product id and the serial number. Default SN: a stored random one.
 	ProductType, SoftwareVersion, HostName string   // Shown to administrators. Default type: PID. The vendor can limit the versions.
-	User, Label                            string   // For allocation rules. See NoLoginName for the default.
+	User, Label                            string   // For allocation rules. Defaults: see NoLoginName, and LICRAFT_LABEL.
 	Devices                                []Device // The other devices, if the product is a cluster.
 	Device                                 *Device  // The device of that cluster that sends.
 

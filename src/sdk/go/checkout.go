@@ -38,9 +38,14 @@ type Seat struct {
 //
 // ctx only cancels this call: the licenses are held until Close. If a license is denied, the Error has the code and the
 // cause of the denial, and the other licenses are released. The licenses end after their term and its grace period,
-// unless Config.NoEnforce is set. During the grace period, Config.Log gets the date.
+// unless Config.NoEnforce is set. During the grace period, Config.Log gets the date. If LICRAFT_BORROW is set, it
+// borrows the licenses for that many days.
 func Checkout(ctx context.Context, config Config, licenses map[string]int64, limit time.Duration) (*Seat, error) {
 	if err := validateCounts(licenses); err != nil {
+		return nil, err
+	}
+	borrowDays, err := borrowDaysOfEnvironment()
+	if err != nil {
 		return nil, err
 	}
 	agent, err := openForCheckout(config)
@@ -57,6 +62,10 @@ func Checkout(ctx context.Context, config Config, licenses map[string]int64, lim
 			agent.config.Log.Printf("licraft: cannot clean up after the failed checkout: %v", unreleased)
 		}
 		return nil, err
+	}
+	// A request to borrow cannot wait in the queue, so it comes second.
+	if borrowDays > 0 {
+		seat.borrow(ctx, borrowDays)
 	}
 	seat.tellGrace()
 	// While the wrapper lives, it requests its lost seats again, and must not compete with its own job.

@@ -1,6 +1,6 @@
 package licraft
 
-// Chooses the user and the host that a product sends: the configured names, or those of the operating system.
+// Chooses the user, the host and the label that a product sends: the configured names, or those of its environment.
 
 import (
 	"fmt"
@@ -8,16 +8,21 @@ import (
 	"os/user"
 	"strings"
 	"unicode"
+	"unicode/utf8"
 )
 
 // privateVariable lists the names that are not sent by default: user, host, or both.
 const privateVariable = "LICRAFT_PRIVATE"
+
+// labelVariable is the label of a product that sets none.
+const labelVariable = "LICRAFT_LABEL"
 
 // names is the part of an Agent that knows the default names.
 type names struct {
 	login       string // Empty if it is not sent.
 	choosesUser bool   // Otherwise the process goes on with the login name of its directory.
 	sendsHost   bool   // In each request for licenses, because a directory can move.
+	label       string // The configured one, or the default.
 }
 
 func (a *Agent) findNames(isCheckout bool) error {
@@ -44,6 +49,25 @@ func (a *Agent) findNames(isCheckout bool) error {
 		} else if isName(host) {
 			c.HostName = host
 		}
+	}
+	return a.findLabel()
+}
+
+func (a *Agent) findLabel() error {
+	if a.config.Label != "" {
+		a.label = a.config.Label
+		return nil
+	}
+	a.label = strings.TrimSpace(os.Getenv(labelVariable))
+	if a.label != "" && !(isName(a.label) && utf8.ValidString(a.label)) {
+		return fail(CodeInvalid, "%s: a label is one line of text with at most %d bytes; correct it, or unset it", labelVariable, maxTag)
+	}
+	if a.config.Ephemeral {
+		return nil
+	}
+	// Another label would end the borrowed licenses, and a traveller could not get them again.
+	if stored := a.config.storedState(); stored.hasBorrowed() {
+		a.label = stored.wish().Label
 	}
 	return nil
 }
@@ -82,7 +106,7 @@ func (a *Agent) user() string {
 	switch {
 	case a.config.User != "":
 		return a.config.User
-	case a.config.Ephemeral, a.login != "" && a.state.Login != "" && !a.hasBorrowed():
+	case a.config.Ephemeral, a.login != "" && a.state.Login != "" && !a.state.hasBorrowed():
 		return a.login
 	}
 	return a.state.Login
@@ -91,7 +115,7 @@ func (a *Agent) user() string {
 // adoptLoginName starts or stops sending the login name. No other process may be using the state.
 func (a *Agent) adoptLoginName() {
 	// The server would release what the previous user has borrowed.
-	if !a.choosesUser || a.hasBorrowed() || a.state.Login == a.login {
+	if !a.choosesUser || a.state.hasBorrowed() || a.state.Login == a.login {
 		return
 	}
 	a.state.Login = a.login

@@ -222,7 +222,7 @@ func (a *Agent) renewLicenses(ctx context.Context) error {
 	switch s := &a.state; {
 	case a.contactDue() > 0:
 		return a.renewSeats(ctx)
-	case a.mustAskAgain() || len(s.Grant.Refused) > 0 || a.shortestLease() != never || a.hasBorrowed() || a.userChanged():
+	case a.mustAskAgain() || len(s.Grant.Refused) > 0 || a.shortestLease() != never || a.state.hasBorrowed() || a.userChanged():
 		return a.askAgain(ctx)
 	}
 	if err := a.send(ctx, &request{Type: "renew-authorization"}); err != nil || !a.state.AskAgain {
@@ -264,18 +264,18 @@ func (a *Agent) storeDue() int64 {
 	if a.failure != nil {
 		return a.remindAt - a.uptime
 	}
-	if !a.hasBorrowed() && a.nextEnd(0) == forever {
+	if !a.state.hasBorrowed() && a.nextEnd(0) == forever {
 		return never
 	}
 	a.tick()
 	return a.storeAt - a.uptime
 }
 
-func (a *Agent) hasBorrowed() bool {
-	for _, l := range a.state.Grant.Licenses {
+func (s *state) hasBorrowed() bool {
+	for _, l := range s.Grant.Licenses {
 		if l.BorrowedUntil != 0 {
 			return true
 		}
 	}
-	return a.state.UseUntil != 0
+	return s.UseUntil != 0
 }

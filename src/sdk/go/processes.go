@@ -166,7 +166,7 @@ func (a *Agent) description() process {
 	for fingerprint := range a.root {
 		roots[hex.EncodeToString(fingerprint[:])] = true
 	}
-	own := identity{a.config.PID, a.state.UDI.SN, a.user(), a.config.Label}
+	own := identity{a.config.PID, a.state.UDI.SN, a.user(), a.label}
 	return process{Boot: a.config.Boot, Host: host, Identity: own, Roots: roots, Claim: a.ownClaim()}
 }
 

@@ -99,7 +99,7 @@ func (a *Agent) RenewKey(ctx context.Context) error {
 }
 
 func (a *Agent) authorize(licenses map[string]int64, days *int) *request {
-	r := &request{Type: "authorize", BorrowDays: days, wish: wish{map[string]int64{}, a.user(), a.config.Label}}
+	r := &request{Type: "authorize", BorrowDays: days, wish: wish{map[string]int64{}, a.user(), a.label}}
 	for tag, count := range licenses {
 		if count != 0 {
 			r.Licenses[tag] = count
@@ -148,7 +148,7 @@ func (a *Agent) submit(ctx context.Context, r *request, isDone func() bool) erro
 // repeats tells whether the product has requested these licenses already, as it does at each start.
 func (a *Agent) repeats(licenses counts) bool {
 	last := a.state.wish()
-	return a.state.Instance != "" && last.User == a.user() && last.Label == a.config.Label && licenses.equals(last.Licenses)
+	return a.state.Instance != "" && last.User == a.user() && last.Label == a.label && licenses.equals(last.Licenses)
 }
 
 func (a *Agent) carryOut(ctx context.Context, r *request) error {
@@ -254,7 +254,7 @@ func (a *Agent) open(r *request, number int64) {
 }
 
 func (a *Agent) userChanged() bool {
-	return a.state.Wanted.User != a.user() || a.state.Wanted.Label != a.config.Label
+	return a.state.Wanted.User != a.user() || a.state.Wanted.Label != a.label
 }
 
 // stopUsing lowers the seats and the borrowed licenses to the counts in keep.

@@ -2,7 +2,7 @@
 
 mod idle;
 
-use crate::{Client, Connections, LONGEST_SLEEP, has_all};
+use crate::{Client, Connections, LONGEST_SLEEP, borrowing, has_all};
 use agent::{AgentError, Call, LicenseCount, Retry, Setup, Status};
 use parking_lot::Mutex;
 use std::io::Write;
@@ -49,7 +49,7 @@ struct Holder {
 impl Checkout {
     /// Gets all of `licenses`, and waits up to `wait` for seats and for the server. It runs as a job if `folder` is
     /// `None` or the token is for jobs. Without a URL or a connection string in `setup`, it reads `LICRAFT_CONNECTION`,
-    /// or the `LICRAFT_CONNECTION_<NAME>` of its vendor.
+    /// or the `LICRAFT_CONNECTION_<NAME>` of its vendor. If `LICRAFT_BORROW` is set, it borrows for that many days.
     ///
     /// # Errors
     /// When a license is denied, with the code of the denial and its [`AgentError::denial_cause`], and as
@@ -75,6 +75,7 @@ impl Checkout {
         licenses: Vec<LicenseCount>,
         wait: Duration,
     ) -> Result<Self, AgentError> {
+        let borrow_days = borrowing::days_from_environment()?;
         setup.connection = Connections::for_product(&setup, folder)?.own()?.or(setup.connection);
         let is_job_token = setup.connection.as_ref().map(|connection| connection.ephemeral);
         if folder.is_none() && is_job_token == Some(false) {
@@ -102,6 +103,9 @@ impl Checkout {
         let thread = std::thread::Builder::new().name("licraft".into()).spawn(move || {
             let result = worker.acquire(wait);
             let is_held = result.is_ok();
+            if is_held && let Some(days) = borrow_days {
+                worker.borrow_held(days).iter().for_each(|notice| tell(notice));
+            }
             let told = if is_held { worker.tell_grace(&[]) } else { Vec::new() };
             let providers = worker.providers();
             if sender.send(result).is_ok() && is_held {
@@ -210,6 +214,11 @@ impl Drop for Checkout {
     }
 }
 
+fn tell(notice: &str) {
+    // A product without a terminal must not fail for this.
+    _ = writeln!(std::io::stderr(), "licraft: {notice}");
+}
+
 impl Holder {
     fn is_held(&self) -> bool {
         has_all(&self.client.status(), &self.licenses)
@@ -259,6 +268,19 @@ impl Holder {
             self.client.interrupt.sleep(Duration::from_millis(retry.next(0)).min(left()))?;
         }
         self.verdict()
+    }
+
+    /// Borrows the licenses that the checkout has just got, because a request to borrow cannot wait in the queue.
+    /// After a denial, the product works on with its lease. Returns what to tell the user.
+    fn borrow_held(&self, days: u64) -> Vec<String> {
+        if self.needs_no_server() {
+            return Vec::new();
+        }
+        if let Some(obstacle) = borrowing::obstacle(&self.client.status(), self.is_job || self.providers().is_some()) {
+            return vec![obstacle];
+        }
+        let result = self.client.call(Call::Borrow { licenses: self.request(), days });
+        borrowing::notices(result, &self.client.status(), &self.licenses)
     }
 
     fn register(&self) -> Result<(), AgentError> {
@@ -311,8 +333,7 @@ impl Holder {
     fn tell_grace(&self, told: &[String]) -> Vec<String> {
         let notices = self.client.grace_notices(&self.licenses);
         for notice in notices.iter().filter(|notice| !told.contains(notice)) {
-            // A product without a terminal must not fail for this.
-            _ = writeln!(std::io::stderr(), "licraft: {notice}");
+            tell(notice);
         }
         notices
     }

@@ -1,10 +1,13 @@
-//! Finds the login name and the name of the machine, unless the vendor or the operator has turned them off.
+//! Finds the default label. Also finds the login name and the name of the machine, unless they are turned off.
 
 use crate::system;
+use agent::message::MAX_TEXT;
 use agent::{AgentError, Setup};
 
 /// Lists the names that are not sent by default: `user`, `host`, or both.
 pub const PRIVATE_VARIABLE: &str = "LICRAFT_PRIVATE";
+/// The label of a product that sets none.
+pub const LABEL_VARIABLE: &str = "LICRAFT_LABEL";
 
 /// The default names that the operator has turned off.
 #[derive(Clone, Copy, Debug, Default)]
@@ -33,6 +36,18 @@ impl Privacy {
     }
 }
 
+/// Empty if the variable is not set.
+fn default_label() -> Result<String, AgentError> {
+    let value = std::env::var_os(LABEL_VARIABLE).unwrap_or_default();
+    match value.to_str().map(str::trim) {
+        Some(label) if label.len() <= MAX_TEXT && !label.contains(char::is_control) => Ok(label.into()),
+        _ => {
+            let why = format!("a label is one line of text with at most {MAX_TEXT} bytes; correct it, or unset it");
+            Err(AgentError::invalid(LABEL_VARIABLE, why))
+        }
+    }
+}
+
 pub(super) fn add_default_names(setup: &mut Setup) -> Result<(), AgentError> {
     let privacy = Privacy::from_environment()?;
     let name = |is_sent: Option<bool>, is_hidden: bool, find: fn() -> Option<String>| match is_sent {
@@ -44,5 +59,10 @@ pub(super) fn add_default_names(setup: &mut Setup) -> Result<(), AgentError> {
     let sends_login_name = setup.send_login_name.or(setup.ephemeral.then_some(true));
     setup.local.login = name(sends_login_name, privacy.hides_user, system::login_name);
     setup.local.host = name(setup.send_host_name, privacy.hides_host, system::host_name);
+    let has_label = setup.settings.label.as_ref().is_some_and(|label| !label.is_empty());
+    let keeps_label = setup.local.keeps_label && !setup.ephemeral;
+    if !has_label && !keeps_label {
+        setup.local.label = Some(default_label()?);
+    }
     Ok(())
 }

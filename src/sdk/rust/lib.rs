@@ -8,6 +8,8 @@ pub mod ancestry;
 #[cfg(feature = "tokio")]
 mod asynchronous;
 mod authority;
+#[doc(hidden)]
+pub mod borrowing;
 mod call;
 mod checkout;
 #[doc(hidden)]

@@ -49,6 +49,16 @@ fn the_command_chooses_a_connection_string_by_root_or_token() {
 }
 
 #[test]
+fn the_command_names_a_user_variable_with_a_bad_value() {
+    let request = "request --dir state --license SEAT=1";
+    for days in ["0", "366", "two"] {
+        fails(request, &[("LICRAFT_BORROW", days.into())], "LICRAFT_BORROW");
+    }
+    fails(&format!("{request} --borrow 3"), &[("LICRAFT_BORROW", "two".into())], "contains no licensing data");
+    fails("seats", &[("LICRAFT_CONNECTION", string("acme")), ("LICRAFT_LABEL", "a\nb".into())], "LICRAFT_LABEL");
+}
+
+#[test]
 fn the_command_sends_no_token_to_the_server_of_another_vendor() {
     let variables = [("LICRAFT_TOKEN", token("acme")), ("LICRAFT_CONNECTION", string("globex"))];
     for command in ["register --dir state", "report --dir state", "seats", "run --license SEAT=1 -- true"] {

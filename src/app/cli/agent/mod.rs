@@ -165,9 +165,13 @@ struct Connection {
     /// User of the product: a name or a pseudonym. Saved for later calls. Default for `agent run`: the login name.
     #[arg(long, value_name = "NAME")]
     user: Option<String>,
-    /// Group of products for which an administrator can reserve seats. Saved for later calls.
+    /// Group of products for which an administrator can reserve seats. Saved for later calls. Default: the environment
+    /// variable LICRAFT_LABEL.
     #[arg(long)]
     label: Option<String>,
+    /// The command requests new licenses. Other commands go on with the label of the directory.
+    #[arg(skip)]
+    reads_label_variable: bool,
     /// Write the request to this new file, for an offline product.
     #[arg(long, value_name = "FILE")]
     to_file: Option<PathBuf>,
@@ -254,7 +258,8 @@ struct MeasureArgs {
 
 #[derive(clap::Args, Debug)]
 struct RequestArgs {
-    /// Borrow the licenses for offline use for this many days. Default with --to-file: the vendor's maximum.
+    /// Borrow the licenses for offline use for this many days. Default: the environment variable LICRAFT_BORROW, and
+    /// then, with --to-file, the vendor's maximum.
     #[arg(long, value_name = "DAYS", value_parser = clap::value_parser!(u64).range(1..=license::MAX_BORROW_DAYS))]
     borrow: Option<u64>,
     #[command(flatten)]
@@ -284,10 +289,13 @@ struct ReleaseArgs {
     tags: Vec<String>,
 }
 
+const _: () = assert!(client::borrowing::MAX_DAYS == license::MAX_BORROW_DAYS, "--borrow and its variable must agree");
+
 pub fn run(mut args: Args, format: Format) -> Result<ExitCode, CliError> {
     server::warn_of_malformed_variables();
     if let Command::Run(run) = &mut args.command {
         run.connection.privacy = Some(run.privacy()?);
+        run.connection.reads_label_variable = !run.command.is_empty();
     }
     match args.command {
         Command::Run(args) if !args.command.is_empty() && args.connection.to_file.is_none() => job::run(*args),
@@ -319,9 +327,14 @@ async fn dispatch(command: Command, format: Format) -> Result<ExitCode, CliError
     }
     let agent = match command {
         Command::Register(args) => register(*args).await?,
-        Command::Request(args) => {
+        Command::Request(mut args) => {
+            let borrow_days = match args.borrow {
+                Some(days) => Some(days),
+                None => client::borrowing::days_from_environment()?,
+            };
+            args.connection.reads_label_variable = true;
             let mut agent = open(&args.connection, None)?;
-            match args.borrow {
+            match borrow_days {
                 Some(days) => agent.borrow(args.licenses, days).await?,
                 None => agent.request(args.licenses).await?,
             }
@@ -450,6 +463,7 @@ fn setup(connection: &Connection, product: Option<Product>) -> Result<Setup, Cli
     setup.enforce = Some(connection.enforces);
     setup.send_login_name = connection.privacy.map(|privacy| !privacy.hides_user);
     setup.send_host_name = connection.privacy.map(|privacy| !privacy.hides_host);
+    setup.local.keeps_label = !connection.reads_label_variable;
     setup.local.host_is_default = connection.host_is_default;
     setup.software_version.clone_from(&connection.software_version);
     setup.release_date.clone_from(&connection.release_date);

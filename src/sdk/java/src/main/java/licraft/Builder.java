@@ -42,8 +42,8 @@ public final class Builder {
 
     /** A copy that cannot change. Optional values are null. */
     record Settings(String pid, String serial, Names names, String productType, String version, List<URI> urls,
-            String token, String root, String label, List<Device> devices, Device sender, long timeout,
-            String releaseDate, boolean requireProof, boolean ephemeral, boolean enforces, Json server,
+            String token, String root, String label, boolean hasOwnLabel, List<Device> devices, Device sender,
+            long timeout, String releaseDate, boolean requireProof, boolean ephemeral, boolean enforces, Json server,
             LicenseException allSkipped) {
         Device identity(State s) {
             return new Device(pid, serial == null ? s.serial : serial, names.host());
@@ -176,7 +176,7 @@ public final class Builder {
         return this;
     }
 
-    /** The group of products for which an administrator can reserve licenses. */
+    /** The group of products for which an administrator can reserve licenses. Default: {@code LICRAFT_LABEL}. */
     public Builder label(String label) {
         this.label = Limits.text("label", label);
         return this;
@@ -214,7 +214,8 @@ public final class Builder {
 
     /**
      * Registers if needed, and gets all of these licenses. It waits up to the limit for seats and for the server.
-     * With a token for jobs, it runs as a job and ignores the directory.
+     * With a token for jobs, it runs as a job and ignores the directory. If {@code LICRAFT_BORROW} is set, it
+     * borrows the licenses for that many days.
      *
      * @throws LicenseException also if a license is denied, with the code of the denial; nothing is held then
      */
@@ -222,13 +223,15 @@ public final class Builder {
             throws LicenseException, InterruptedException {
         Objects.requireNonNull(limit, "limit");
         Counts counts = Counts.checked(licenses);
+        int borrowDays = Borrowing.days();
         Lookup found = findServer();
         ConnectionString server = found.server;
         if (folder == null && server != null && !server.isForJobs) {
             throw new LicenseException("invalid", "The token is not for jobs. Give the product a state directory,"
                     + " or use a token of `licraft token create --ephemeral`.");
         }
-        return Checkout.open(open(server != null && server.isForJobs ? null : folder, found, true), limit, counts);
+        Agent agent = open(server != null && server.isForJobs ? null : folder, found, true);
+        return Checkout.open(agent, limit, counts, borrowDays);
     }
 
     /** The server to use, and why the environment has no connection string for this product. Both can be null. */
@@ -261,9 +264,10 @@ public final class Builder {
         Names names = Names.find(new Names.Choice(user, sendsLoginName), new Names.Choice(hostName, sendsHostName),
                 isCheckout, isJob);
         Json toStore = ConnectionString.toStore(addresses, fingerprints, certificates);
+        String sentLabel = label == null ? Names.defaultLabel(directory) : label;
         var settings = new Settings(pid, isJob ? "job" : serial, names, productType, version, addresses, token, root,
-                label, devices, sender, timeout, releaseDate, requireProof, isJob, isCheckout && enforce, toStore,
-                found.allSkipped);
+                sentLabel, label != null, devices, sender, timeout, releaseDate, requireProof, isJob,
+                isCheckout && enforce, toStore, found.allSkipped);
         var http = new Http(new Tls(fingerprints, certificates), ProxyChoice.of(proxy));
         var clock = new Timekeeper(clocks);
         var inheritance = new Inheritance(settings, clock);

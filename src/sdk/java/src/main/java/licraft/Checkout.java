@@ -49,11 +49,13 @@ public final class Checkout implements AutoCloseable {
     }
 
     /** Takes over the agent, and closes it after a failure. */
-    static Checkout open(Agent agent, Duration limit, Counts licenses) throws LicenseException, InterruptedException {
+    static Checkout open(Agent agent, Duration limit, Counts licenses, int borrowDays)
+            throws LicenseException, InterruptedException {
         var checkout = new Checkout(agent, limit, licenses);
         boolean opened = false;
         try {
             checkout.acquire(limit);
+            if (borrowDays > 0) checkout.borrowHeld(borrowDays);
             checkout.tellGrace();
             if (!licenses.map(agent::inherited).isEmpty()) checkout.providers = agent.outerJobs();
             checkout.renewer.setDaemon(true);
@@ -193,6 +195,28 @@ public final class Checkout implements AutoCloseable {
             }
         }
         checkHeld();
+    }
+
+    /**
+     * Borrows the licenses that the checkout has just got, because a request to borrow cannot wait in the queue.
+     * After a denial, the product works on with its lease.
+     */
+    private void borrowHeld(int days) throws InterruptedException {
+        if (needsNoServer()) return;
+        if (settings.ephemeral() || !licenses.map(agent::inherited).isEmpty()) {
+            Agent.warn(Borrowing.VARIABLE + " is ignored, because a job cannot borrow.");
+            return;
+        }
+        if (status().pending()) {
+            Agent.warn(Borrowing.VARIABLE + " is ignored, because no server responds.");
+            return;
+        }
+        try {
+            Status status = agent.borrow(days, licenses.union(borrowed()).byTag());
+            for (String tag : licenses.byTag().keySet()) Agent.warn(Borrowing.notice(status, tag));
+        } catch (LicenseException e) {
+            Agent.warn("Borrowing has failed: " + e.getMessage());
+        }
     }
 
     private void take(long until) throws LicenseException, InterruptedException {

@@ -20,6 +20,8 @@ record Names(String configuredUser, String login, boolean choosesUser, String ho
         boolean hidesHost) {
     /** Lists the names that are not sent by default: user, host, or both. */
     private static final String VARIABLE = "LICRAFT_PRIVATE";
+    /** The label of a product that sets none. */
+    private static final String LABEL_VARIABLE = "LICRAFT_LABEL";
 
     /** What the vendor has chosen for one name. */
     record Choice(String configured, boolean sendsDefault) {}
@@ -41,6 +43,19 @@ record Names(String configuredUser, String login, boolean choosesUser, String ho
         boolean hidesHost = !mayUseMachine && host.configured == null;
         return new Names(user.configured, login, login != null || !mayUseLogin, hostName, isCheckout && !isJob,
                 hidesHost);
+    }
+
+    /** The label of a product that sets none, or null. The directory is null for a job. */
+    static String defaultLabel(Path directory) throws LicenseException {
+        String label = System.getenv().getOrDefault(LABEL_VARIABLE, "").strip();
+        if (!label.isEmpty() && !isName(label)) {
+            throw new LicenseException("invalid", LABEL_VARIABLE + ": a label is one line of text with at most "
+                    + Limits.MAX_TEXT + " bytes. Correct it, or unset it.");
+        }
+        State stored = StateFile.peek(directory);
+        // Another label would end the borrowed licenses, and a traveller could not get them again.
+        if (stored.borrows()) return stored.wish().text("label", null);
+        return label.isEmpty() ? null : label;
     }
 
     /** The host in a request for licenses, or null. An empty one makes the server forget the names that it has. */

@@ -59,7 +59,7 @@ final class SeatFile {
         String token = s.jobToken == null ? settings.token() : s.jobToken;
         List<String> hashes = identity.list("tokens", String.class);
         return (user == null || user.equalsIgnoreCase(identity.text("user")))
-                && (settings.label() == null || identity.is("label", settings.label()))
+                && (!settings.hasOwnLabel() || identity.is("label", settings.label()))
                 && (token == null || hashes.contains(Crypto.hash(("seats:" + token).getBytes(UTF_8))));
     }
 

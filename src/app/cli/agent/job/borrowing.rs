@@ -1,0 +1,35 @@
+//! With `LICRAFT_BORROW`, a registered product borrows the licenses of its command.
+
+use super::super::program::say;
+use super::Args;
+use super::seats::NoSeats;
+use client::borrowing::{days_from_environment, notices, obstacle};
+use client::{Agent, LicenseCount, Status};
+use std::time::Duration;
+
+impl Args {
+    /// Takes the seats, and then borrows them if the user has asked for that. After a denial, the lease goes on.
+    pub(super) async fn take_and_borrow(&self, agent: &Agent, limit: Option<Duration>) -> Result<(), NoSeats> {
+        let Some(days) = days_from_environment()? else { return self.take(agent, limit).await };
+        // Borrowed licenses must work offline.
+        if self.has_borrowed(&agent.status()) {
+            return Ok(());
+        }
+        self.take(agent, limit).await?;
+        let uses_job_seats = self.token.is_some() || agent.client().not_inherited(&self.licenses) != self.licenses;
+        if let Some(obstacle) = obstacle(&agent.status(), uses_job_seats) {
+            say(obstacle);
+            return Ok(());
+        }
+        let result = Agent::borrow(&mut agent.clone(), self.wanted(agent.status()), days).await;
+        notices(result, &agent.status(), &self.licenses).into_iter().for_each(say);
+        Ok(())
+    }
+
+    fn has_borrowed(&self, status: &Status) -> bool {
+        let is_borrowed = |wanted: &LicenseCount| {
+            status.licenses.iter().any(|held| held.tag == wanted.tag && held.borrowed_until.is_some())
+        };
+        self.granted(status) && self.licenses.iter().all(is_borrowed)
+    }
+}
