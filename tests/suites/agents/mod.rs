@@ -135,6 +135,17 @@ fn python_conforms_and_is_typed() {
 }
 
 #[test]
+fn python_imports_slow_modules_only_when_it_needs_them() {
+    need_sdks();
+    let script = "import sys; before = set(sys.modules); import licraft
+print(sorted({'asyncio', 'dataclasses', 'json', 'logging'} & (set(sys.modules) - before)))
+from licraft import *
+print(AsyncAgent.__name__, Status.__name__, 'License' in dir(licraft))";
+    let run = Command::new("target/sdk/venv/bin/python").args(["-c", script]).output().unwrap();
+    assert_eq!(Vec::from_iter(succeeded("the import", run).lines()), ["[]", "AsyncAgent Status True"]);
+}
+
+#[test]
 fn rust_conforms() {
     conforms(RUST);
 }

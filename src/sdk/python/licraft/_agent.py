@@ -1,15 +1,14 @@
-import json
-import logging
+from __future__ import annotations
+
 import os
 import sys
 import threading
 import time
 import weakref
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from concurrent import futures
 from contextlib import suppress
 from ctypes import c_char_p, create_string_buffer, string_at
-from typing import Any, Self
+from typing import TYPE_CHECKING, Any, Self
 
 from ._native import (
     BY_FILE,
@@ -27,22 +26,28 @@ from ._native import (
     number,
     text,
 )
-from ._status import Status, values
 
-log = logging.getLogger("licraft")
+if TYPE_CHECKING:
+    from ._status import Status
+
+
+def warn(message: str, *args: object) -> None:
+    import logging
+
+    logging.getLogger("licraft").warning(message, *args, stacklevel=2)
 
 
 def interruptibly(call: Callable[[], bytes]) -> bytes:
     """Keeps the main thread free for signals. If a handler raises, `call` finishes in the background."""
     if threading.current_thread() is not threading.main_thread() or sys.is_finalizing():
         return call()
-    outcome: futures.Future[bytes] = futures.Future()
+    outcomes: list[bytes | BaseException] = []
 
     def work() -> None:
         try:
-            outcome.set_result(call())
+            outcomes.append(call())
         except BaseException as error:
-            outcome.set_exception(error)
+            outcomes.append(error)
 
     worker = threading.Thread(target=work, name="licraft", daemon=True)
     try:
@@ -52,7 +57,10 @@ def interruptibly(call: Callable[[], bytes]) -> bytes:
         return call()
     while worker.is_alive():
         worker.join(POLL_MS / 1000)
-    return outcome.result()
+    outcome = outcomes.pop()
+    if isinstance(outcome, BaseException):
+        raise outcome
+    return outcome
 
 
 def _expand_home(folder: str) -> str:
@@ -148,6 +156,10 @@ class Agent:
         return self._read("count", text(tag))
 
     def status(self) -> Status:
+        import json
+
+        from ._status import Status, values
+
         buffer = create_string_buffer(4096)
         while (size := self._read("status", None, buffer, len(buffer))) >= len(buffer):
             buffer = create_string_buffer(2 * size)
@@ -275,20 +287,20 @@ class Agent:
         except Error as error:
             if not self._read("waiting"):
                 raise
-            log.warning("%s", error)
+            warn("%s", error)
 
     def _leave(self, kept: Mapping[str, int]) -> None:
         try:
             if not self.status().reads_only:
                 self.request(kept)
         except Error as error:
-            log.warning("%s", error)
+            warn("%s", error)
 
     def _maintain_and_log(self) -> None:
         try:
             self.maintain()
         except Error as error:
-            log.warning("%s", error)
+            warn("%s", error)
 
     def _check(self) -> None:
         if not self._free.alive or os.getpid() != self._process:

@@ -1,6 +1,4 @@
-import asyncio
 from collections.abc import Callable, Coroutine, Mapping
-from concurrent.futures import ThreadPoolExecutor
 from functools import wraps
 from typing import Any, NoReturn, ParamSpec, Self, TypeVar
 
@@ -14,6 +12,8 @@ class AsyncAgent:
     """An `Agent` whose calls are awaited. A call that has started runs to its end, even if it is cancelled."""
 
     def __init__(self, agent: Agent) -> None:
+        from concurrent.futures import ThreadPoolExecutor
+
         # One thread keeps the calls in order.
         self._worker = ThreadPoolExecutor(1, "licraft")
         self.count, self.status, self.due = agent.count, agent.status, agent.due
@@ -45,6 +45,8 @@ class AsyncAgent:
 
     async def wait(self, licenses: Mapping[str, int], seconds: float) -> None:
         """As `Agent.wait`. If it is cancelled, the product leaves the queue before its next call."""
+        import asyncio
+
         before, pauses = self._agent._part_held(licenses), self._agent._waiting(licenses, seconds)
         step = self._awaitable(lambda: next(pauses, None))
         try:
@@ -56,6 +58,8 @@ class AsyncAgent:
 
     async def run(self) -> NoReturn:
         """Does all that is due until its task is cancelled. Failures are logged, and tried again."""
+        import asyncio
+
         while True:
             await asyncio.sleep(min(self.due(), 1))
             await self._maintain_and_log()
@@ -63,6 +67,8 @@ class AsyncAgent:
     def _awaitable(self, method: Callable[P, T]) -> Callable[P, Coroutine[Any, Any, T]]:
         @wraps(method)
         async def call(*args: P.args, **named: P.kwargs) -> T:
+            import asyncio
+
             return await asyncio.wrap_future(self._worker.submit(method, *args, **named))
 
         return call

@@ -1,12 +1,15 @@
-import asyncio
+from __future__ import annotations
+
 import math
 import os
 from collections.abc import Mapping, Sequence
-from typing import Self, TypedDict, Unpack
+from typing import TYPE_CHECKING, Self, TypedDict, Unpack
 
-from ._agent import Agent, log
+from ._agent import Agent, warn
 from ._native import ERROR, POLL_MS, WAIT, Error, counts, functions, last_error, milliseconds
-from ._status import Status
+
+if TYPE_CHECKING:
+    from ._status import Status
 
 
 class Options(TypedDict, total=False):
@@ -51,7 +54,7 @@ class Holder(Agent):
             status = self.status()
             cause = f"queue position {status.place}" if status.place else status.outage
             if cause:
-                log.warning("waiting for a license: %s", cause)
+                warn("waiting for a license: %s", cause)
                 self._has_logged = True
         return result != WAIT
 
@@ -65,7 +68,7 @@ class Holder(Agent):
             if os.getpid() == self._process:
                 self._call("checkin")
         except Error as error:
-            log.warning("the licenses were not released: %s", error)
+            warn("the licenses were not released: %s", error)
         finally:
             self.close()
 
@@ -75,7 +78,7 @@ class Checkout:
 
     It runs as a job if there is no `folder` or the token is for jobs. The default of `connection` is
     LICRAFT_CONNECTION. A denial raises `Error` with its code. The licenses end after their term and its grace period,
-    unless `enforce` is false.
+    unless `enforce` is false. If LICRAFT_BORROW is set, it borrows them for that many days.
     """
 
     def __init__(
@@ -117,6 +120,8 @@ class Checkout:
         return self
 
     async def __aexit__(self, *_: object) -> None:
+        import asyncio
+
         await asyncio.to_thread(self.__exit__)
 
     def ensure(self) -> None:
@@ -125,6 +130,8 @@ class Checkout:
             pass
 
     async def ensure_async(self) -> None:
+        import asyncio
+
         while not self._started().poll(0):
             await asyncio.sleep(POLL_MS / 1000)
 

@@ -1,5 +1,6 @@
 """The C library; see licraft.h."""
 
+import os
 import sys
 from collections.abc import Mapping
 from ctypes import (
@@ -16,7 +17,6 @@ from ctypes import (
     c_void_p,
 )
 from enum import StrEnum
-from pathlib import Path
 from typing import Any
 
 ERROR, WRITE, WAIT = -1, 1, 4
@@ -76,7 +76,7 @@ class Action(Structure):
 
 Clock = CFUNCTYPE(None, c_void_p, POINTER(Now))
 ENDING = {"darwin": "dylib", "win32": "dll"}.get(sys.platform, "so")
-library = CDLL(str(Path(__file__).with_name(f"liblicraft.{ENDING}")))
+library = CDLL(os.path.join(os.path.dirname(__file__), f"liblicraft.{ENDING}"))
 
 # The result, and the arguments.
 SIGNATURES: dict[str, list[Any]] = {
