@@ -1,5 +1,7 @@
 package licraft;
 
+import java.util.Objects;
+
 /** What one process needs, and the time since boot until which it waits for what it lacks. */
 record Claim(Kind kind, Counts licenses, long waitsUntil) {
     static final long NO_WAIT = -State.NEVER;
@@ -36,6 +38,18 @@ record Claim(Kind kind, Counts licenses, long waitsUntil) {
 
     Claim within(Counts limit) {
         return new Claim(kind, licenses.intersection(limit), waitsUntil);
+    }
+
+    /** As in {@link Counts}, the generated method would slow down the first checkout. */
+    @Override
+    public boolean equals(Object other) {
+        return other instanceof Claim claim && kind == claim.kind && licenses.equals(claim.licenses)
+                && waitsUntil == claim.waitsUntil;
+    }
+
+    @Override
+    public int hashCode() {
+        return Objects.hash(kind, licenses, waitsUntil);
     }
 
     boolean waits() {

@@ -72,6 +72,17 @@ record Counts(Map<String, Long> byTag) {
         return map(tag -> Math.min(get(tag), other.get(tag)));
     }
 
+    /** The generated method of a record is built at its first call, which slows down the first checkout. */
+    @Override
+    public boolean equals(Object other) {
+        return other instanceof Counts counts && byTag.equals(counts.byTag);
+    }
+
+    @Override
+    public int hashCode() {
+        return byTag.hashCode();
+    }
+
     /** The tags of which too few are held. */
     Set<String> missing(Counts held) {
         return filter(tag -> held.get(tag) < get(tag)).byTag.keySet();

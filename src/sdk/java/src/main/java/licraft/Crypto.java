@@ -64,7 +64,14 @@ final class Crypto {
     }
 
     static X509Certificate certificate(String base64) {
-        return certificates(Base64.getDecoder().decode(base64)).get(0);
+        try {
+            // Only this method of the factory reuses its results, and a certificate remembers its verified signature.
+            // That saves most of the work for a chain that comes again.
+            var der = new ByteArrayInputStream(Base64.getDecoder().decode(base64));
+            return (X509Certificate) CertificateFactory.getInstance("X.509").generateCertificate(der);
+        } catch (CertificateException e) {
+            throw new IllegalArgumentException("a certificate is not valid X.509: " + e.getMessage(), e);
+        }
     }
 
     static List<X509Certificate> certificates(byte[] pemOrDer) {
