@@ -8,7 +8,7 @@
 
 use super::Demand;
 use super::plan::Plan;
-use crate::allocation::{RuleKind, RuleTarget, Targets};
+use crate::allocation::{RuleKind, RuleTarget};
 use crate::basics::{InstanceId, LicenseId, VirtualAccountId};
 use crate::products::Instance;
 use crate::state::State;
@@ -27,7 +27,7 @@ enum Contest {
     /// They wait for room under a cap.
     Cap(LicenseId, RuleTarget),
     /// They want the same counts under the same rules. This also ranks those for which nothing is kept.
-    Alike(SmallVec<[(LicenseId, u64); 2]>, Targets),
+    Alike(Vec<(LicenseId, u64)>, Vec<RuleTarget>),
 }
 
 /// One pass over the queues of a virtual account.
@@ -138,7 +138,7 @@ impl<'a> Ranking<'a> {
             let has_kind = |kind| counts.iter().any(|(license, _)| self.has_rule(instance.va, *license, kind, target));
             kinds.into_iter().any(has_kind)
         };
-        Contest::Alike(counts.clone(), instance.targets().filter(has_rule).collect())
+        Contest::Alike(counts.to_vec(), instance.targets().filter(has_rule).collect())
     }
 
     /// Whether a rule of this kind applies to a target, for a license or one that substitution connects with it.
