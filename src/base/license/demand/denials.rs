@@ -190,7 +190,7 @@ impl State {
     ) -> Option<Predecessor> {
         if let Some(own) = self.open_denials(instance.id).find(|record| record.tag == tag) {
             let is_recent = now < own.lasted_until(now).plus(DENIAL_MEMORY);
-            let is_current = is_recent || self.unmet_demands_of(instance).any(|demand| demand.tag() == tag);
+            let is_current = is_recent || self.demands_for(instance, tag).next().is_some();
             let is_retried = is_current && self.user_key(&own.requester.user) == instance.user_key();
             return Some(Predecessor { record: own.clone(), is_retried });
         }

@@ -11,6 +11,8 @@ mod needs;
 mod records;
 mod requirement;
 mod summaries;
+#[cfg(test)]
+mod tests;
 pub mod workload;
 
 pub(crate) use denials::Denials;
@@ -39,6 +41,20 @@ pub(crate) type DemandKey = (VirtualAccountId, (String, String));
 /// The demands of one user or device for one license, with or without a shortage as their reason.
 type Sharers = (VirtualAccountId, Option<LicenseId>, bool, String);
 
+/// What decides how long a demand is remembered once its requester asks for something else.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Stage {
+    Standing,
+    LockedOut,
+    GivenUp,
+}
+
+/// The part of a [`DemandKey`] without the tag.
+type RequesterKey = (VirtualAccountId, String);
+
+/// A demand by requester, stage, expiry and tag.
+type Staged = (RequesterKey, Stage, Millis, String);
+
 /// The most edits by which a suggested tag differs from the requested one.
 const MAX_TYPOS: usize = 3;
 
@@ -48,6 +64,8 @@ pub(crate) struct Demands {
     pub expiries: OrdSet<(Millis, DemandKey)>,
     /// With each missing count and its requester.
     shared: OrdSet<(Sharers, u64, String)>,
+    /// Lets a request skip the earlier denials of its product, of which there can be thousands.
+    staged: OrdSet<Staged>,
     pub blocks: OrdMap<PoolKey, OrdSet<u64>>,
     /// The summaries by their day.
     pub days: OrdSet<(u64, VirtualAccountId, LicenseId)>,
@@ -69,6 +87,7 @@ impl Demands {
         let beyond_others = self.beyond_others(demand);
         self.expiries.extend(demand.expires.map(|at| (at, demand.full_key())));
         self.shared.extend(demand.share());
+        self.staged.insert(demand.staged());
         beyond_others
     }
 
@@ -76,7 +95,14 @@ impl Demands {
     pub fn remove(&mut self, demand: &UnmetDemand) -> u64 {
         demand.expires.map(|at| self.expiries.remove(&(at, demand.full_key())));
         demand.share().map(|share| self.shared.remove(&share));
+        self.staged.remove(&demand.staged());
         self.beyond_others(demand)
+    }
+
+    /// The tags of the demands of a requester that are in `stage`, and expire after `time` or never.
+    pub fn outlasting(&self, requester: &RequesterKey, stage: Stage, time: Millis) -> impl Iterator<Item = &str> {
+        let later = self.staged.range((requester.clone(), stage, time.plus(1), String::new())..);
+        later.take_while(move |entry| entry.0 == *requester && entry.1 == stage).map(|entry| entry.3.as_str())
     }
 
     fn beyond_others(&self, demand: &UnmetDemand) -> u64 {
@@ -106,6 +132,16 @@ impl UnmetDemand {
 
     pub(crate) fn full_key(&self) -> DemandKey {
         (self.va, self.key.clone())
+    }
+
+    fn staged(&self) -> Staged {
+        let (stage, expires) = match self.expires {
+            // Any request can withdraw a standing demand, however soon that would expire.
+            _ if self.is_standing => (Stage::Standing, None),
+            expires if self.reason.is_lockout() => (Stage::LockedOut, expires),
+            expires => (Stage::GivenUp, expires),
+        };
+        ((self.va, self.key.0.clone()), stage, expires.unwrap_or(Millis(u64::MAX)), self.key.1.clone())
     }
 
     fn share(&self) -> Option<(Sharers, u64, String)> {
@@ -160,13 +196,23 @@ impl State {
     /// The demands of one product instance, with the lockouts of all jobs that have its user and name.
     pub fn unmet_demands_of(&self, instance: &Instance) -> impl Iterator<Item = &UnmetDemand> {
         let first = (!self.unmet_demands.is_empty()).then(|| instance.demand_key(""));
-        let open = self.open_denials(instance.id);
-        let of_series = open.filter_map(|record| self.unmet_demands.get(&record.demand_key())).map(|demand| &**demand);
         let own = first.into_iter().flat_map(|first| {
             let demands = self.unmet_demands.range(first.clone()..).map(|(_, demand)| &**demand);
             demands.take_while(move |demand| demand.va == first.0 && demand.key.0 == first.1.0)
         });
-        own.chain(of_series)
+        own.chain(self.series_demands(instance))
+    }
+
+    /// The demands of the series of jobs that an instance continues.
+    pub(crate) fn series_demands(&self, instance: &Instance) -> impl Iterator<Item = &UnmetDemand> {
+        self.open_denials(instance.id).filter_map(|record| self.unmet_demands.row(&record.demand_key()))
+    }
+
+    /// Those of [`Self::unmet_demands_of`] that have this tag, without reading the others.
+    pub(crate) fn demands_for(&self, instance: &Instance, tag: &str) -> impl Iterator<Item = &UnmetDemand> {
+        let own = self.unmet_demands.row(&(instance.va, (instance.requester(), tag.to_owned())));
+        let open = self.open_denials(instance.id).filter(move |record| record.tag == tag);
+        own.into_iter().chain(open.filter_map(|record| self.unmet_demands.row(&record.demand_key())))
     }
 
     /// Whether [`crate::Command::PassTime`] would remove expired demand, or go on with a change of groups.

@@ -68,7 +68,7 @@ impl Apply<'_> {
             product: (*instance.product_type).into(),
             token: instance.token,
         };
-        let is_counted = self.state.unmet_demands_of(instance).any(|demand| demand.tag() == denied.tag);
+        let is_counted = self.state.demands_for(instance, &denied.tag).next().is_some();
         let missing = if is_counted { 0 } else { self.missing(instance, denied).map_or(0, |(_, missing)| missing) };
         Some(DenialRecord {
             license: license.map(|license| license.id),

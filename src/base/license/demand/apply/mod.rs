@@ -7,8 +7,8 @@ mod summaries;
 
 use super::denials::printable;
 use super::limits::{LONGEST_START, MAX_UNMET_DEMANDS};
-use super::{DemandKey, DemandKind, DemandTotals, UnmetDemand};
-use crate::allocation::SeatRule;
+use super::{DemandKey, DemandKind, DemandTotals, Stage, UnmetDemand};
+use crate::allocation::{SeatRule, differences};
 use crate::basics::{
     AccountId, DENIAL_MEMORY, Denial, LOCKOUT_MEMORY, LicenseId, MAX_COUNT, Millis, PoolKey, RefusedLicense,
     VirtualAccountId,
@@ -18,6 +18,7 @@ use crate::products::Instance;
 use crate::state::Apply;
 use crate::terms::License;
 use denials::Attempt;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 impl Apply<'_> {
@@ -29,7 +30,11 @@ impl Apply<'_> {
         refused: &[RefusedLicense],
         has_waited: bool,
     ) {
-        for demand in self.demands_by(instance) {
+        let raised = differences(before, &instance.usage).filter(|(_, had, has)| has > had);
+        let granted = raised.filter_map(|(id, ..)| self.state.license(id)).map(|license| printable(&license.tag));
+        let named = granted.chain(refused.iter().map(|denied| printable(&denied.tag))).collect();
+        let works = !instance.usage.is_empty();
+        for demand in self.affected_demands(instance, named, works) {
             let denied = refused.iter().find(|denied| printable(&denied.tag) == demand.tag());
             let has_got_more = self.demanded_license(&demand).is_some_and(|license| {
                 let had = before.iter().find(|(id, _)| *id == license).map_or(0, |(_, count)| *count);
@@ -37,7 +42,7 @@ impl Apply<'_> {
             });
             match denied {
                 Some(denied) if self.missing(instance, denied).is_some() => {}
-                None if !has_got_more => self.withdraw_demand(&demand, !instance.usage.is_empty()),
+                None if !has_got_more => self.withdraw_demand(&demand, works),
                 _ => self.remove_demand(&demand.full_key()),
             }
         }
@@ -83,8 +88,7 @@ impl Apply<'_> {
 
     /// Records that licenses were taken away. The product may have been lacking some before.
     pub fn note_loss(&mut self, instance: &Instance, lost: RefusedLicense) {
-        let earlier =
-            self.state.unmet_demands_of(instance).find(|demand| demand.is_standing && demand.tag() == lost.tag);
+        let earlier = self.state.demands_for(instance, &lost.tag).find(|demand| demand.is_standing);
         let count = earlier.map_or(0, |demand| demand.requested).max(lost.count);
         self.note_denial(instance, &RefusedLicense { count, ..lost }, false);
     }
@@ -135,7 +139,7 @@ impl Apply<'_> {
         if since.is_none() && !self.make_room_for_demand() {
             return None;
         }
-        let memory = if instance.ephemeral { self.denial_memory(denied.reason) } else { DENIAL_MEMORY };
+        let memory = if instance.ephemeral { self.denial_memory(denied.reason.is_lockout()) } else { DENIAL_MEMORY };
         self.put_demand(UnmetDemand {
             va: instance.va,
             key: key.1,
@@ -165,18 +169,34 @@ impl Apply<'_> {
         self.state.unmet_demands.len() < MAX_UNMET_DEMANDS
     }
 
-    fn demands_by(&self, instance: &Instance) -> Vec<UnmetDemand> {
-        self.state.unmet_demands_of(instance).cloned().collect()
+    /// The demands of an instance that have one of the `tags`, or that [`Self::withdraw_demand`] would change. A
+    /// withdrawal only shortens the memory of a demand, so it leaves those alone that expire soon enough.
+    fn affected_demands(&self, instance: &Instance, mut tags: BTreeSet<String>, works: bool) -> Vec<UnmetDemand> {
+        if self.state.unmet_demands.is_empty() {
+            return Vec::new();
+        }
+        let requester = (instance.va, instance.requester());
+        for stage in [Stage::Standing, Stage::LockedOut, Stage::GivenUp] {
+            let forgotten = self.forgotten_at(stage == Stage::LockedOut, works);
+            tags.extend(self.state.index.demands.outlasting(&requester, stage, forgotten).map(str::to_owned));
+        }
+        let own = tags.iter().filter_map(|tag| self.state.unmet_demands.row(&instance.demand_key(tag)));
+        own.chain(self.state.series_demands(instance)).cloned().collect()
     }
 
-    fn denial_memory(&self, reason: Denial) -> u64 {
-        if reason.is_lockout() && self.state.has_pool_grace() { LOCKOUT_MEMORY } else { DENIAL_MEMORY }
+    fn denial_memory(&self, is_lockout: bool) -> u64 {
+        if is_lockout && self.state.has_pool_grace() { LOCKOUT_MEMORY } else { DENIAL_MEMORY }
+    }
+
+    /// When a demand that is withdrawn now expires at the latest.
+    fn forgotten_at(&self, is_lockout: bool, works: bool) -> Millis {
+        self.now.plus(self.denial_memory(is_lockout && !works))
     }
 
     /// The requester no longer asks. A program that is denied usually cleans up and ends, but its user still needs the
     /// license. One that `works` with other licenses is not locked out.
     fn withdraw_demand(&mut self, demand: &UnmetDemand, works: bool) {
-        let forgotten = self.now.plus(if works { DENIAL_MEMORY } else { self.denial_memory(demand.reason) });
+        let forgotten = self.forgotten_at(demand.reason.is_lockout(), works);
         let is_failed_start = demand.is_standing && self.now < demand.attempted.plus(LONGEST_START);
         let expires = match demand.expires {
             _ if is_failed_start => forgotten,
@@ -196,12 +216,15 @@ impl Apply<'_> {
     }
 
     pub fn withdraw_demands(&mut self, removed: &Instance) {
-        self.demands_by(removed).iter().for_each(|demand| self.withdraw_demand(demand, false));
+        for demand in self.affected_demands(removed, BTreeSet::new(), false) {
+            self.withdraw_demand(&demand, false);
+        }
         self.end_denials(removed, &[]);
     }
 
     pub fn transfer_demands(&mut self, instance: &Instance, to: VirtualAccountId) {
-        for demand in self.demands_by(instance).into_iter().filter(|demand| demand.instance == instance.id) {
+        let own = self.state.unmet_demands_of(instance).filter(|demand| demand.instance == instance.id);
+        for demand in Vec::from_iter(own.cloned()) {
             self.remove_demand(&demand.full_key());
             self.put_demand(UnmetDemand { va: to, rule: None, ..demand });
         }
