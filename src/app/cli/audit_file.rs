@@ -76,6 +76,9 @@ pub fn verify_file(file: &Path, format: Format) -> Result<(), CliError> {
 
 /// The entry in a line.
 fn read(line: &str) -> Result<AuditEntry, String> {
+    if input::json::has_too_many_values(line.as_bytes()) {
+        return Err("it has more values than an entry".to_owned());
+    }
     let mut json = serde_json::from_str(line).map_err(|_| "it is not a complete JSON entry")?;
     let older = legacy::audit::line(&mut json).map(license::Millis);
     let mut message = proto::DynamicMessage::new(to_json(&admin::AuditEntry::default()).0);

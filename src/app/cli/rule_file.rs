@@ -124,6 +124,13 @@ fn import(file: &Path, place: VirtualAccountRef, format: Format) -> Result<(), C
     } else {
         put(&text);
         conversion.skipped.iter().for_each(|skipped| errln!("{skipped}"));
+        let mut rules = conversion.file.main.licenses.values().flat_map(|rules| rules.keys());
+        if rules.any(|(_, target)| matches!(target, license::NamedTarget::Label(_))) {
+            errln!(
+                "A PROJECT became a label. Users choose it with LICRAFT_LABEL=NAME instead of LM_PROJECT, which needs \
+                 a product with the SDK of release 0.6.0 or later."
+            );
+        }
     }
     Ok(())
 }

@@ -4,6 +4,7 @@
 pub mod duration;
 pub mod file;
 pub mod idempotency;
+pub mod json;
 mod kind;
 pub mod list;
 #[cfg(feature = "names")]

@@ -1,6 +1,6 @@
 //! Lists of names, as people type, paste or export them.
 
-use crate::typed::trim;
+use crate::typed::{is_blank, trim};
 
 /// The items of a list with line breaks, commas, semicolons or tabs. A `#` at the start of a word begins a comment.
 /// A space separates nothing, because a login name can have one.
@@ -12,8 +12,9 @@ pub fn items(text: &str) -> Vec<String> {
 }
 
 fn without_comment(line: &str) -> &str {
+    let line = line.trim_start_matches(is_blank);
     let mut before_marks = line.match_indices('#').map(|(at, _)| &line[..at]);
-    before_marks.find(|before| trim(before).is_empty() || before.ends_with(char::is_whitespace)).unwrap_or(line)
+    before_marks.find(|before| before.is_empty() || before.ends_with(char::is_whitespace)).unwrap_or(line)
 }
 
 #[cfg(test)]

@@ -116,13 +116,23 @@ pub fn spellings(bytes: &[u8]) -> Vec<Vec<u8>> {
     }
     let mut all = vec![bytes.to_vec()];
     for text in &texts {
-        let lines = text.split(|byte| *byte == b'\n').map(|line| line.strip_suffix(b"\r").unwrap_or(line));
-        let lines: Vec<&[u8]> = lines.collect();
-        for spelling in ["\n", "\r\n"].map(|end| lines.join(end.as_bytes())) {
+        for end in ["\n", "\r\n"] {
+            let spelling = with_line_ends(text, end);
             if !all.contains(&spelling) {
                 all.push(spelling);
             }
         }
     }
     all
+}
+
+fn with_line_ends(text: &[u8], end: &str) -> Vec<u8> {
+    let mut joined = Vec::with_capacity(text.len() + end.len());
+    for line in text.split(|byte| *byte == b'\n') {
+        joined.extend_from_slice(line.strip_suffix(b"\r").unwrap_or(line));
+        joined.extend_from_slice(end.as_bytes());
+    }
+    joined.truncate(joined.len() - end.len());
+    joined.shrink_to_fit();
+    joined
 }

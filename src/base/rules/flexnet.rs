@@ -1,13 +1,20 @@
 //! Converts a FlexNet options file into a rule file, and lists each line that has no equivalent.
 
-use crate::{RuleFile, quoted};
+mod lines;
+
+use crate::{MAX_FILE, RuleFile, quoted};
 use input::name::look;
 use license::{MemberKind, NamedTarget, OverUse, RuleKind, RuleValue};
+use lines::{Words, logical_lines, words};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 const NO_MEMBERS: &str = "the rule is for an empty group, because no group of exactly this name and type has members";
 const QUOTES: [char; 3] = ['"', '\u{201c}', '\u{201d}'];
+/// A file with more lines that cannot be converted is the wrong file, and nobody would read the list.
+const MAX_SKIPPED: usize = 10_000;
+/// How many wrong members of one line are named.
+const NAMED_FAULTS: usize = 10;
 
 /// A converted options file.
 #[derive(Debug, Default)]
@@ -19,8 +26,10 @@ pub struct Conversion {
     names: BTreeMap<(MemberKind, String), String>,
     /// The groups that stand for a single host or subnet.
     singles: BTreeMap<(MemberKind, String), String>,
-    /// All new names, folded.
-    taken: BTreeSet<String>,
+    /// All new names, folded, each with the last suffix that was tried for it.
+    taken: BTreeMap<String, u64>,
+    /// The caps for `ALL_GROUPS`, by tag and type of group.
+    general_caps: BTreeMap<(String, MemberKind), u64>,
 }
 
 /// A line that the rule file does not express, or only in part.
@@ -104,26 +113,30 @@ pub(crate) fn is_option(line: &str) -> bool {
 /// Converts a file for one virtual account. Features become the tags of the same name.
 ///
 /// # Errors
-/// If no line has a known keyword.
+/// If no line has a known keyword, or the file is too large to be an options file.
 pub fn convert(text: &str, virtual_account: &str) -> Result<Conversion, String> {
     let keyword = |text: &str| meaning(text.split_whitespace().next()?);
-    let mut lines = logical_lines(text);
+    let mut lines = logical_lines(text)?;
     if lines.iter().all(|(_, text)| keyword(text).is_none()) {
         return Err("it has no line of a FlexNet options file, such as INCLUDE or GROUP".to_owned());
     }
     // A group can be defined after its use.
-    lines.sort_by_key(|(_, text)| !is_group(text));
+    lines.sort_by_cached_key(|(_, text)| !is_group(text));
     let mut conversion = Conversion::default();
     conversion.file.virtual_account = Some(virtual_account.to_owned());
     let mut failed = Vec::new();
     for (line, text) in lines {
         let meaning = keyword(&text).unwrap_or(Meaning::Nothing("this keyword is not known"));
-        match words(&text).and_then(|words| conversion.add(meaning, words.get(1..).unwrap_or_default())) {
+        match conversion.add_line(meaning, &text) {
             Ok(Added::Whole) => {}
             Ok(Added::ForEmptyGroup) => conversion.skipped.push(Skipped { line, text, reason: NO_MEMBERS.to_owned() }),
             Err(reason) => failed.push((meaning, Skipped { line, text, reason })),
         }
+        if failed.len() + conversion.skipped.len() > MAX_SKIPPED {
+            return Err(format!("more than {MAX_SKIPPED} lines cannot be converted; check that it is the right file"));
+        }
     }
+    conversion.cap_all_groups()?;
     // The consequence depends on all other lines.
     for (meaning, mut skipped) in failed {
         if let Some(consequence) = conversion.consequence(meaning, &skipped.text) {
@@ -135,42 +148,8 @@ pub fn convert(text: &str, virtual_account: &str) -> Result<Conversion, String> 
     Ok(conversion)
 }
 
-/// The lines with their numbers, joined where they end with a backslash.
-fn logical_lines(text: &str) -> Vec<(usize, String)> {
-    let mut lines: Vec<(usize, String)> = Vec::new();
-    let mut is_continued = false;
-    for (index, line) in text.lines().map(input::typed::trim).enumerate().filter(|(_, line)| !line.starts_with('#')) {
-        let content = line.trim_end_matches('\\').trim_end();
-        match lines.last_mut() {
-            // A backslash that was left behind must not turn the next rule into members.
-            Some((_, joined)) if is_continued && !(is_option(line) && is_group(joined)) => {
-                joined.extend([" ", content])
-            }
-            _ => lines.push((index + 1, content.to_owned())),
-        }
-        is_continued = line.ends_with('\\');
-    }
-    lines.retain(|(_, text)| !text.trim().is_empty());
-    lines
-}
-
 fn is_group(line: &str) -> bool {
     matches!(line.split_whitespace().next().and_then(meaning), Some(Meaning::Group(_)))
-}
-
-/// Splits a line at spaces outside of quotes, up to a comment.
-fn words(line: &str) -> Result<Vec<&str>, String> {
-    let mut words = Vec::new();
-    let mut rest = line.trim_start();
-    while !rest.is_empty() && !rest.starts_with('#') {
-        let (word, after) = match rest.strip_prefix(QUOTES) {
-            Some(inside) => inside.split_once(QUOTES).ok_or("a quote is not closed")?,
-            None => rest.split_once(char::is_whitespace).unwrap_or((rest, "")),
-        };
-        words.push(input::typed::trim(word));
-        rest = after.trim_start();
-    }
-    Ok(words)
 }
 
 fn number(word: &str) -> Result<u64, String> {
@@ -213,7 +192,9 @@ impl Conversion {
         // Without its quote and a qualifier such as `:VERSION=2.0`.
         let feature = feature.trim_matches(QUOTES).split(':').next().unwrap_or_default();
         let restricts = |tag: &str| {
-            self.file.main.licenses.get(tag).is_some_and(|rules| rules.keys().any(|(other, _)| *other == kind))
+            let first =
+                self.file.main.licenses.get(tag).and_then(|rules| rules.range((kind, NamedTarget::Everyone)..).next());
+            first.is_some_and(|((other, _), _)| *other == kind)
         };
         Some(match kind {
             RuleKind::Allow | RuleKind::AllowBorrow if restricts(feature) || restricts("*") => {
@@ -227,6 +208,20 @@ impl Conversion {
             RuleKind::Reserve => "Without it, others can take these licenses.",
             RuleKind::Cap => "Without it, those whom it names can take more.",
             _ => return None,
+        })
+    }
+
+    fn add_line(&mut self, meaning: Meaning, line: &str) -> Result<Added, String> {
+        let Words { certain, doubtful } = words(line)?;
+        let added = self.add(meaning, certain.get(1..).unwrap_or_default());
+        let Some(word) = doubtful else { return added };
+        let omission = format!(
+            "{} and the rest of the line are omitted; put a space before a comment, or a name with # into quotes",
+            quoted(word)
+        );
+        Err(match added {
+            Ok(_) => omission,
+            Err(faults) => format!("{faults} {omission}"),
         })
     }
 
@@ -257,11 +252,14 @@ impl Conversion {
 
     fn define(&mut self, kind: MemberKind, name: &str, members: &[&str]) -> Result<Added, String> {
         let group = self.group(kind, name);
+        let known = self.file.main.groups.entry(group).or_default();
         let mut faults = Vec::new();
         for name in members.iter().flat_map(|word| word.split(',')).filter(|name| !name.is_empty()) {
             match member(kind, name) {
-                Ok(member) => _ = self.file.main.groups.entry(group.clone()).or_default().insert(member),
-                Err(fault) => faults.push(fault),
+                Ok(member) => _ = known.insert(member),
+                Err(fault) if faults.len() < NAMED_FAULTS => faults.push(fault),
+                Err(_) if faults.len() == NAMED_FAULTS => faults.push("Further members are wrong too.".to_owned()),
+                Err(_) => {}
             }
         }
         if faults.is_empty() {
@@ -281,12 +279,12 @@ impl Conversion {
     fn new_group(&mut self, wanted: &str) -> String {
         let wanted = wanted.replace('/', "-");
         let mut name = wanted.clone();
-        for suffix in 2.. {
-            if self.taken.insert(look(&name)) {
-                break;
-            }
+        while self.taken.contains_key(&look(&name)) {
+            let suffix = self.taken.entry(look(&wanted)).or_insert(1);
+            *suffix += 1;
             name = format!("{wanted}-{suffix}");
         }
+        self.taken.insert(look(&name), 1);
         self.file.main.groups.entry(name.clone()).or_default();
         name
     }
@@ -304,6 +302,8 @@ impl Conversion {
         let is_cap = kind == RuleKind::Cap;
         let target = match (class.to_ascii_uppercase().as_str(), name) {
             ("USER", "ALL_USERS") if is_cap => NamedTarget::User("*".to_owned()),
+            ("GROUP" | "USER_GROUP", "ALL_GROUPS") if is_cap => return self.general_cap(tag, MemberKind::User, count),
+            ("HOST_GROUP", "ALL_GROUPS") if is_cap => return self.general_cap(tag, MemberKind::Host, count),
             (_, "ALL_USERS" | "ALL_GROUPS" | "ALL_HOSTS") => return Err("write one rule for each of them".to_owned()),
             ("USER", _) if name.contains(',') => return Err("a rule names one user; use a group".to_owned()),
             ("USER", _) => NamedTarget::User(member(MemberKind::User, name)?.1),
@@ -316,6 +316,33 @@ impl Conversion {
         };
         self.put(tag, kind, target, count);
         Ok(Added::Whole)
+    }
+
+    fn general_cap(&mut self, tag: &str, class: MemberKind, count: u64) -> Result<Added, String> {
+        let first = self.names.range((class, String::new())..).next();
+        if first.is_none_or(|((other, _), _)| *other != class) {
+            return Err("the file has no group of this type".to_owned());
+        }
+        let lowest = self.general_caps.entry((tag.to_owned(), class)).or_insert(count);
+        *lowest = count.min(*lowest);
+        Ok(Added::Whole)
+    }
+
+    /// Gives the cap for `ALL_GROUPS` to each group that has none of its own.
+    fn cap_all_groups(&mut self) -> Result<(), String> {
+        let mut written = 0;
+        for ((tag, class), count) in &self.general_caps {
+            let rules = self.file.main.licenses.entry(tag.clone()).or_default();
+            let groups = self.names.range((*class, String::new())..).take_while(|((other, _), _)| other == class);
+            for (_, group) in groups {
+                rules.entry((RuleKind::Cap, NamedTarget::Group(group.clone()))).or_insert(*count);
+                written += "cap.'group ' = 1\n".len() + group.len();
+                if written > MAX_FILE {
+                    return Err("its caps for ALL_GROUPS do not fit into a rule file; name the groups".to_owned());
+                }
+            }
+        }
+        Ok(())
     }
 
     /// A rule for an undefined group stays, because a license without its allow rule would be open to everyone.

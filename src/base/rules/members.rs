@@ -5,7 +5,12 @@ mod table;
 
 use crate::quoted;
 use input::typed::trim;
-use license::MemberKind;
+use license::{MEMBERS_PER_COMMAND, MemberKind};
+use std::collections::BTreeSet;
+
+/// Each line and each cell costs memory. These leave room for an export with many attributes of each member.
+const MAX_LINES: usize = 20 * MEMBERS_PER_COMMAND;
+const MAX_CELLS: usize = 50 * MEMBERS_PER_COMMAND;
 
 const NESTED_GROUP: &str =
     "it has a group among its members; export the members of nested groups too, as with `Get-ADGroupMember -Recursive`";
@@ -16,6 +21,13 @@ const NESTED_GROUP: &str =
 /// Why the names are not certain, and what to export instead.
 pub fn read(kind: MemberKind, text: &str) -> Result<Vec<String>, String> {
     let text = input::text::clean(text);
+    let cells = text.bytes().filter(|byte| matches!(byte, b'\n' | b',' | b';' | b'\t' | b'|')).count();
+    if cells > MAX_CELLS || text.lines().count() > MAX_LINES {
+        return Err(format!(
+            "it has more than {MAX_LINES} lines or {MAX_CELLS} values; export only the names, at most \
+             {MEMBERS_PER_COMMAND} at once"
+        ));
+    }
     // PowerShell underlines its header, and a chat puts a fence around a table.
     let has_content =
         |line: &&str| !trim(line).starts_with(['#', '`']) && !trim(line).chars().all(|c| "- \t,;".contains(c));
@@ -37,7 +49,7 @@ pub fn read(kind: MemberKind, text: &str) -> Result<Vec<String>, String> {
 
 /// The fields of a line of /etc/group or /etc/passwd.
 fn getent_fields(line: &str) -> Option<Vec<&str>> {
-    let fields: Vec<&str> = trim(line).split(':').collect();
+    let fields: Vec<&str> = trim(line).split(':').take(8).collect();
     (matches!(fields.len(), 4 | 7) && fields[2].parse::<u64>().is_ok()).then_some(fields)
 }
 
@@ -69,10 +81,14 @@ fn plain(lines: &[&str]) -> Result<Vec<String>, String> {
     }
     let has_only_phrases = rows.iter().flatten().all(|name| name.contains(char::is_whitespace));
     for (line, row) in lines.iter().zip(&rows) {
-        for name in row.iter().filter(|name| !line.contains(&format!("\"{name}\""))) {
+        let after_quotes = line.split('"').skip(1);
+        let in_quotes: BTreeSet<&str> =
+            after_quotes.clone().take(line.matches('"').count().saturating_sub(1)).collect();
+        let cut_quotes: BTreeSet<&str> = after_quotes.filter_map(|rest| Some(rest.split_once([',', ';'])?.0)).collect();
+        for name in row.iter().filter(|name| !in_quotes.contains(name.as_str())) {
             let words = name.split_whitespace().count();
             let is_list = words > 2 || name.contains("  ") || (has_only_phrases && !name.contains(char::is_uppercase));
-            let is_cut_quote = line.contains(&format!("\"{name},")) || line.contains(&format!("\"{name};"));
+            let is_cut_quote = cut_quotes.contains(name.as_str());
             let is_markup = name.contains(['=', '<', '>', '|', '{', '}', '[', ']', '(', '"'])
                 || (name.ends_with(':') && !name.ends_with("::"))
                 || name.contains(": ")
@@ -85,5 +101,5 @@ fn plain(lines: &[&str]) -> Result<Vec<String>, String> {
             }
         }
     }
-    Ok(rows.concat())
+    Ok(rows.into_iter().flatten().collect())
 }

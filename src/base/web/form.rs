@@ -13,6 +13,8 @@ use zeroize::Zeroizing;
 /// The largest form has 250 selected rows with their numbers and quantities. Three passwords of 256 bytes are much
 /// smaller, even if the encoding makes them three times as long.
 pub(crate) const MAX_FORM: usize = 16 * 1024;
+/// Each field costs memory, even an empty one. No form of [`MAX_FORM`] bytes has more.
+const MAX_FIELDS: usize = MAX_FORM / 2;
 /// The time in which a form, or the body of a REST call, must arrive.
 pub const PATIENCE: Duration = Duration::from_secs(10);
 /// The longest path to return to after the sign-in.
@@ -68,6 +70,9 @@ impl Form {
         };
         let Ok(mut parts) = Multipart::from_request(Request::from_parts(head, Body::from(bytes.clone())), &()).await
         else {
+            if form_urlencoded::parse(&bytes).nth(MAX_FIELDS).is_some() {
+                return Err(broken(StatusCode::PAYLOAD_TOO_LARGE));
+            }
             return Ok(Self::parse(&bytes));
         };
         let mut fields = Vec::new();
@@ -80,6 +85,9 @@ impl Form {
                 None => String::from_utf8_lossy(&content).into_owned(),
             };
             fields.push((name, text.into()));
+            if fields.len() > MAX_FIELDS {
+                return Err(broken(StatusCode::PAYLOAD_TOO_LARGE));
+            }
         }
         Ok(Self(fields))
     }

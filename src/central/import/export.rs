@@ -1,7 +1,7 @@
 //! Recognizes central's own exports: the CSV of the Orders page, and each output format of `central order book`.
 
 use super::report::Report;
-use super::sheet::Record;
+use super::sheet::{MAX_COLUMNS, MAX_ROWS, Record, TOP};
 use crate::day::Day;
 use crate::orders::{OrderRecord, QuantityFrom};
 use serde::Deserialize;
@@ -99,9 +99,11 @@ pub fn order_book(text: &str) -> Option<Result<Vec<Record>, String>> {
         return Some(from_json(text));
     }
     let first = text.lines().next()?;
-    let lines = (1..).zip(text.lines()).filter(|(_, line)| !line.is_empty());
+    let lines = (1..).zip(text.lines()).filter(|(_, line)| !line.is_empty()).take(TOP + MAX_ROWS + 1);
     if first.split_once('\t').is_some_and(|(id, _)| OrderRecord::number_of(id).is_some()) {
-        let rows = lines.map(|(number, line)| Record::whole(number, line.split('\t').map(str::to_owned).collect()));
+        let rows = lines.map(|(number, line)| {
+            Record::whole(number, line.split('\t').take(MAX_COLUMNS + 1).map(str::to_owned).collect())
+        });
         return Some(Ok(with_header(rows)));
     }
     let titles = aligned_cells(first);
@@ -119,7 +121,7 @@ fn with_header(rows: impl Iterator<Item = Record>) -> Vec<Record> {
 
 /// A table has at least two spaces between its cells, and a dash in empty cells.
 fn aligned_cells(line: &str) -> Vec<String> {
-    let cells = line.split("  ").map(str::trim).filter(|cell| !cell.is_empty());
+    let cells = line.split("  ").map(str::trim).filter(|cell| !cell.is_empty()).take(MAX_COLUMNS + 1);
     cells.map(|cell| if cell == "-" { String::new() } else { cell.to_owned() }).collect()
 }
 

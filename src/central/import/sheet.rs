@@ -12,6 +12,8 @@ const SEPARATORS: [char; 5] = ['\0', ',', ';', '\t', '|'];
 pub const TOP: usize = 50;
 /// Other changes wait during an import.
 pub const MAX_ROWS: usize = 100_000;
+/// The most that a spreadsheet has. Each cell costs memory, even an empty one.
+pub const MAX_COLUMNS: usize = 16_384;
 
 /// What the type "CSV" of Excel is on the systems of the world. The first [`LATIN`] ones share many letters.
 const CODE_PAGES: [(&str, &str); 15] = [
@@ -96,6 +98,11 @@ pub fn read(file: &[u8], reading: &Reading, report: &mut Report) -> Option<(Reco
         report.fail(None, None, "the file is empty");
         return None;
     };
+    if let Some(wide) = all.iter().find(|record| record.cells.len() > MAX_COLUMNS) {
+        let message = format!("the row has more than {MAX_COLUMNS} cells; check that this is the right file");
+        report.fail(Some(wide.number), None, message);
+        return None;
+    }
     let (above, mut rows): (Vec<_>, Vec<_>) = all.into_iter().partition(|record| record.number <= header.number);
     if above.len() > 1 {
         report.note(format!("The header is row {}. The rows above it are not read.", header.number));
@@ -222,6 +229,11 @@ fn records(text: &str, separator: char) -> impl Iterator<Item = Record> {
         let mut multiline = Vec::new();
         while let Some(c) = chars.next() {
             match c {
+                // The file will be refused, so its rest does not matter. The mark keeps the row from counting as empty.
+                _ if cells.len() == MAX_COLUMNS => {
+                    chars.by_ref().for_each(drop);
+                    cell.push('…');
+                }
                 '"' if inside && chars.next_if_eq(&'"').is_some() => cell.push('"'),
                 '"' if inside && cell.contains('\n') => {
                     let next = chars.clone().find(|next| *next != ' ');
@@ -243,6 +255,7 @@ fn records(text: &str, separator: char) -> impl Iterator<Item = Record> {
             }
         }
         cells.push(value(&cell));
+        cells.shrink_to_fit();
         let stray = multiline.iter().find(|(_, text, ends_cell)| !ends_cell || encloses_rows(text, separator, &cells));
         let stray_quote = stray.map(|(index, ..)| *index);
         Some(Record { number, cells, unclosed: inside, stray_quote, ..Record::default() })

@@ -127,6 +127,17 @@ impl Caller {
             .hint(self.hint))
     }
 
+    /// The check before a large request is read, when its place is not known yet.
+    ///
+    /// # Errors
+    /// When the caller's role allows `action` nowhere.
+    pub fn check_role(&self, action: Action, state: &State) -> Result<(), AdminError> {
+        match self.rights.lacking(action, Place::Server, state) {
+            Some(role) if !role.may(action) => self.permit(action, Place::Server, state).map(drop),
+            _ => Ok(()),
+        }
+    }
+
     /// Users may change their own data. Other changes of users need the same permission as in [`Self::permit`].
     ///
     /// # Errors

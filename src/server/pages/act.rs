@@ -8,6 +8,7 @@ use axum::Extension;
 use axum::extract::{DefaultBodyLimit, FromRequest, Request};
 use axum::response::{IntoResponse, Response};
 use http::Uri;
+use license::Action;
 use net::AdminError;
 use std::sync::Arc;
 pub use web::fields::{Entered, status};
@@ -32,16 +33,19 @@ impl FromRequest<Arc<App>> for Posted {
     }
 }
 
-/// The same with room for a rule file or a list of members.
+/// The same with room for a rule file or a list of members. It is read only for a role that can change these.
 pub struct PostedFile(pub Posted);
 
 impl FromRequest<Arc<App>> for PostedFile {
     type Rejection = Response;
 
-    async fn from_request(mut request: Request, _: &Arc<App>) -> Result<Self, Response> {
+    async fn from_request(mut request: Request, app: &Arc<App>) -> Result<Self, Response> {
         // Percent-encoding can make a text three times as long.
         const LIMIT: usize = 3 * rules::MAX_FILE;
         let Some(viewer) = request.extensions().get::<Viewer>().cloned() else { return Err(see_other("/sign-in")) };
+        viewer
+            .require_somewhere(Action::ManageInstances, &app.state())
+            .map_err(|error| Failed::from(error).into_response())?;
         DefaultBodyLimit::max(LIMIT).apply(&mut request);
         Ok(Self(Posted { viewer, form: Form::read(request, LIMIT).await? }))
     }

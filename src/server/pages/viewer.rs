@@ -75,6 +75,11 @@ impl Viewer {
         self.caller().permit(action, place, state)
     }
 
+    /// See [`Caller::check_role`].
+    pub fn require_somewhere(&self, action: Action, state: &State) -> Result<(), AdminError> {
+        self.caller().check_role(action, state)
+    }
+
     fn caller(&self) -> Caller {
         let (name, rights) = (self.user.name.clone(), self.user.rights());
         match self.retired {

@@ -12,6 +12,7 @@ use futures::TryStreamExt;
 use http::header::{CONTENT_TYPE, ETAG, HeaderName, LINK, LOCATION};
 use http::uri::PathAndQuery;
 use http::{HeaderValue, Method, StatusCode, Uri};
+use license::Action;
 use net::{AdminError, Problem};
 use prost::bytes::Buf;
 use prost_reflect::{DynamicMessage, FieldDescriptor, MessageDescriptor, MethodDescriptor, ReflectMessage, Value};
@@ -122,11 +123,19 @@ impl Operation {
 
     /// The highest number of bytes in its body.
     fn largest(&self) -> usize {
-        match self.method.full_name() {
-            "licraft.admin.Sync.ImportResponse" | "licraft.admin.Instances.Answer" => MAX_RESPONSE,
-            "licraft.admin.Groups.Set" | "licraft.admin.Groups.Add" | "licraft.admin.Groups.Remove" => MAX_MEMBERS,
-            "licraft.admin.Rules.Diff" | "licraft.admin.Rules.Apply" => 2 * rules::MAX_FILE,
-            _ => MAX_BODY,
+        self.large_body().map_or(MAX_BODY, |(bytes, _)| bytes)
+    }
+
+    /// For a body that can be larger than usual: its limit, and what the caller must be allowed before it is read.
+    fn large_body(&self) -> Option<(usize, Action)> {
+        match self.method.full_name().strip_prefix("licraft.admin.")? {
+            "Sync.ImportResponse" => Some((MAX_RESPONSE, Action::Synchronize)),
+            "Instances.Answer" => Some((MAX_RESPONSE, Action::ManageInstances)),
+            "Groups.Set" | "Groups.SetExternal" | "Groups.Add" | "Groups.Remove" => {
+                Some((MAX_MEMBERS, Action::ManageInstances))
+            }
+            "Rules.Diff" | "Rules.Apply" => Some((2 * rules::MAX_FILE, Action::ManageInstances)),
+            _ => None,
         }
     }
 }
@@ -143,6 +152,9 @@ pub fn routes(operations: &[Arc<Operation>]) -> Router<Arc<App>> {
 async fn call(app: Api, client: Repeatable, operation: Arc<Operation>, request: Request) -> Result<Response, Problem> {
     if operation.keyless {
         client.without_key()?;
+    }
+    if let Some((_, action)) = operation.large_body() {
+        client.caller().check_role(action, &app.state())?;
     }
     let (mut parts, body) = request.into_parts();
     let paths = RawPathParams::from_request_parts(&mut parts, &()).await;

@@ -44,3 +44,16 @@ async fn the_form_saves_no_unknown_kind_and_shows_why_a_rule_has_no_effect() {
     let rules = state.allocation_rules(default).map(|rule| (rule.kind, rule.count));
     assert_eq!(Vec::from_iter(rules), [(RuleKind::IdleTimeout, 1_800)]);
 }
+
+#[tokio::test]
+async fn a_reader_is_refused_before_a_list_or_a_rule_file_is_read() {
+    let Scene { gui, cookie, .. } = Scene::new().await;
+    gui.done(Command::CreateUser { user: User { role: Role::ReadOnly, ..user("eve", false) } });
+    let eve = gui.sign_in("eve", PASSWORD).await;
+    // Reading this form would show that it has too many fields.
+    let form = "users=ann&".repeat(10_000);
+    for path in ["/groups", "/rule-file", "/rule-file/apply"] {
+        assert_eq!(gui.post(path, &eve, &form).await.0.status(), 403, "{path}");
+        assert_eq!(gui.post(path, &cookie, &form).await.0.status(), 413, "{path}");
+    }
+}

@@ -8,6 +8,9 @@ use std::collections::BTreeSet;
 /// The header is among the first rows, below a caption or Excel's `sep=` line.
 const TOP: usize = 5;
 
+/// The most columns that a spreadsheet has. A longer line is a list of names, and no header.
+const MAX_COLUMNS: usize = 16_384;
+
 /// Titles of columns that show that a row is a header, although they have no login names.
 const OTHER_TITLES: &str = "name displayname fullname firstname lastname email emailaddress mail distinguishedname";
 
@@ -43,11 +46,15 @@ fn split(lines: &[&str], separator: u8) -> Result<Vec<Vec<String>>, String> {
 
 /// The wanted cells. `None` if the lines have no header.
 pub(super) fn column(kind: MemberKind, lines: &[&str]) -> Result<Option<Vec<String>>, String> {
-    let is_title = |cell: &&String| titles(kind).chain(OTHER_TITLES.split(' ')).any(|known| known == title(cell));
+    let all_titles: BTreeSet<&str> = titles(kind).chain(OTHER_TITLES.split(' ')).collect();
+    let is_title = |cell: &&String| all_titles.contains(title(cell).as_str());
     for (start, line) in lines.iter().enumerate().take(TOP) {
         let separator =
             b"|\t;,".iter().copied().max_by_key(|separator| line.bytes().filter(|byte| byte == separator).count());
         let separator = separator.unwrap_or(b',');
+        if line.split(char::from(separator)).nth(MAX_COLUMNS).is_some() {
+            continue;
+        }
         let header = split(&[line], separator)?.concat();
         let known: Vec<&String> = header.iter().filter(is_title).collect();
         let is_certain = known.len() > 1 || known.iter().any(|cell| !AMBIGUOUS.contains(&cell.as_str()));

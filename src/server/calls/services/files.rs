@@ -10,9 +10,7 @@ use proto::admin::{AnswerFile, AnswerFileRequest, VirtualAccountRef};
 impl Service {
     pub(super) async fn answer_file(&self, call: &Call, asked: AnswerFileRequest) -> Result<AnswerFile, AdminError> {
         let AnswerFileRequest { account, virtual_account, document } = asked;
-        let document =
-            input::text::signed(document.as_bytes()).map_err(|why| not_answered(Problem::invalid(why.to_string())))?;
-        let (state, file) = (self.state(), document.as_bytes());
+        let state = self.state();
         let (view, place) = (call.view(&state), VirtualAccountRef { account, virtual_account });
         let allowed = view.virtual_accounts(Some(&place))?;
         // A caller who may answer no file must not learn anything from one.
@@ -20,6 +18,9 @@ impl Service {
             Action::ManageInstances,
             allowed.first().map_or(Place::Server, |(_, va)| Place::VirtualAccount(va.id)),
         )?;
+        let document =
+            input::text::signed(document.as_bytes()).map_err(|why| not_answered(Problem::invalid(why.to_string())))?;
+        let file = document.as_bytes();
         let allowed = |id: &license::VirtualAccountId| allowed.iter().any(|(_, va)| va.id == *id);
         let (va, named) = match Files::place(&state, file, allowed) {
             Err(problem) if problem.code == "token-unknown" && place != VirtualAccountRef::default() => {

@@ -111,6 +111,7 @@ fn synchronized(view: View<'_>, name: &str) -> Result<(AccountId, Permit), Admin
 /// Everyone can write a response. So accounts that the caller does not see count as missing.
 fn addressed(view: View<'_>, name: &str, response: &[u8]) -> Result<Permit, AdminError> {
     let named = if name.is_empty() { None } else { Some(synchronized(view, name)?) };
+    view.caller.check_role(Action::Synchronize, view.state)?;
     let addressee = documents::addressee(response).map_err(|error| {
         AdminError::new(Kind::Invalid, "this is not a response from central, and nothing has changed")
             .because(error.to_string())

@@ -99,6 +99,7 @@ fn done(reply: &ConversionsReply) -> Response {
 }
 
 async fn add(Of(app): Of<Arc<App>>, upload: Uploaded) -> Answer {
+    upload.viewer.require_somewhere(Action::Synchronize, &app.state())?;
     let serials = upload.text("serials", "a serial number")?;
     let lines = serials.lines().filter(|line| !line.trim().is_empty());
     let lines = lines.map(|line| OldLicense { name: line.to_owned(), ..Default::default() });

@@ -87,6 +87,7 @@ async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> An
 
 async fn answer(Of(app): Of<Arc<App>>, upload: Uploaded) -> Answer {
     let answered = async {
+        upload.viewer.require_somewhere(Action::ManageInstances, &app.state())?;
         let file = signed(upload.get("file"))?;
         let document = match (file.as_str(), upload.text("text", "the request")?.trim()) {
             (one, "") | ("", one) if !one.is_empty() => one.to_owned(),

@@ -209,6 +209,7 @@ struct ImportPage {
 /// Shows the changes that a response from central would make.
 async fn import(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>, upload: Multipart) -> Answer {
     let looked = async {
+        viewer.require_somewhere(Action::Synchronize, &app.state())?;
         let document = file_of(upload).await?;
         let asked = ImportResponseRequest { document: document.clone(), dry_run: true, ..Default::default() };
         let reply = Sync::import_response(&app.context.service, viewer.look(asked)).await?;
@@ -251,6 +252,7 @@ async fn file_of(mut upload: Multipart) -> Result<String, AdminError> {
 /// Imports a response after the confirmation.
 async fn take(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>, upload: Multipart) -> Answer {
     let taken = async {
+        viewer.require_somewhere(Action::Synchronize, &app.state())?;
         let text = file_of(upload).await?;
         let document = STANDARD.decode(text).ok().and_then(|document| String::from_utf8(document).ok());
         let document = document.ok_or_else(|| {
