@@ -36,9 +36,15 @@ enum Verb {
     /// Add members to a group, and create it if it does not exist.
     #[command(visible_alias = "create", after_help = "Examples:\n  licraft group add berlin --subnet 192.0.2.0/24")]
     Add(Members),
-    /// Replace all members of a group, and create it if it does not exist.
-    #[command(after_help = "Examples:\n  licraft group set design --user @design.txt")]
-    Set(Members),
+    /// Replace the members of a group, and create it if it does not exist.
+    #[command(after_help = "Examples:\n  licraft group set design --external --user @design.txt")]
+    Set {
+        #[command(flatten)]
+        members: Members,
+        /// Replace only the kinds of members that you pass, and keep them out of the exported rule file.
+        #[arg(long)]
+        external: bool,
+    },
     /// Remove members from a group.
     #[command(after_help = "Examples:\n  licraft group remove design --user bob")]
     Remove(Members),
@@ -140,7 +146,10 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
             context.list("groups", &groups, &["name", "account", "virtualAccount", "users", "hosts", "subnets"]);
         }
         Verb::Add(members) => saved(context.call(members.read()?, GroupsClient::add).await?),
-        Verb::Set(members) => saved(context.call(members.read_some()?, GroupsClient::set).await?),
+        Verb::Set { members, external: false } => saved(context.call(members.read_some()?, GroupsClient::set).await?),
+        Verb::Set { members, external: true } => {
+            saved(context.call(members.read_some()?, GroupsClient::set_external).await?);
+        }
         Verb::Remove(members) => saved(context.call(members.read_some()?, GroupsClient::remove).await?),
         Verb::Delete { group, place, yes } => {
             yes.confirm(&format!("Delete group {group}?"))?;

@@ -1,5 +1,6 @@
 //! The files of allocation rules: licraft's own rule file, FlexNet options files, and lists of group members.
 
+mod cost;
 pub mod flexnet;
 pub mod members;
 mod read;
@@ -8,7 +9,7 @@ mod tests;
 mod write;
 
 use license::{MemberKind, Members, NamedTarget, OverUse, RuleKind};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The largest file, in bytes. It holds the most members that a server can have, with names of 35 bytes.
 pub const MAX_FILE: usize = 8 << 20;
@@ -37,6 +38,8 @@ pub struct RuleFile {
 #[non_exhaustive]
 pub struct Section {
     pub groups: BTreeMap<String, Members>,
+    /// For some of the `groups`: the kinds of members that the file leaves as they are.
+    pub external: BTreeMap<String, BTreeSet<MemberKind>>,
     /// By tag, or `*`.
     pub licenses: BTreeMap<String, LicenseRules>,
 }
@@ -48,5 +51,5 @@ pub type LicenseRules = BTreeMap<(RuleKind, NamedTarget), u64>;
 fn quoted(text: &str) -> String {
     const LONGEST: usize = 60;
     let start: String = text.chars().take(LONGEST).map(|c| if c.is_control() { '?' } else { c }).collect();
-    format!("\"{start}{}\"", if text.chars().count() > LONGEST { "..." } else { "" })
+    format!("\"{start}{}\"", if text.chars().nth(LONGEST).is_some() { "..." } else { "" })
 }

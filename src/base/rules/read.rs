@@ -1,8 +1,8 @@
 //! Reads a rule file. Applying it removes what it lacks, so nothing in it may be skipped.
 
 use crate::{LicenseRules, MEMBER_KEYS, RuleFile, Section, quoted};
-use license::{Members, NamedTarget, OverUse, RuleKind, RuleValue};
-use std::collections::BTreeMap;
+use license::{MemberKind, Members, NamedTarget, OverUse, RuleKind, RuleValue};
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use toml::Spanned;
 use toml::de::{DeString, DeTable, DeValue};
@@ -22,6 +22,11 @@ impl std::str::FromStr for RuleFile {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let text = input::text::clean(text);
+        if !crate::cost::is_affordable(&text) {
+            return Err("it has too many entries; check that it is the right file, or use one file for each virtual \
+                        account"
+                .to_owned());
+        }
         let table = DeTable::parse(&text).map_err(|error| syntax_error(&text, &error))?;
         // A failed export must not remove all rules.
         if table.get_ref().is_empty() {
@@ -57,7 +62,7 @@ fn file(table: &DeTable<'_>) -> Result<RuleFile, Fault> {
             "account" => file.account = Some(string(value)?.to_owned()),
             "virtual-account" => file.virtual_account = Some(string(value)?.to_owned()),
             "overage" => file.overage = Some(map(value, overage)?),
-            "groups" => file.main.groups = map(value, group)?,
+            "groups" => groups(value, &mut file.main)?,
             "licenses" => file.main.licenses = map(value, rules)?,
             "virtual-accounts" if table.contains_key("virtual-account") => {
                 return Err(fault(key, "a file for one virtual account has no others; remove `virtual-account`"));
@@ -73,7 +78,7 @@ fn section(value: &Value<'_>) -> Result<Section, Fault> {
     let mut section = Section::default();
     for (key, value) in table(value)? {
         match key.get_ref().as_ref() {
-            "groups" => section.groups = map(value, group)?,
+            "groups" => groups(value, &mut section)?,
             "licenses" => section.licenses = map(value, rules)?,
             _ => return Err(unknown(key, "groups, licenses")),
         }
@@ -90,18 +95,45 @@ fn overage(value: &Value<'_>) -> Result<OverUse, Fault> {
     }
 }
 
-fn group(value: &Value<'_>) -> Result<Members, Fault> {
+fn groups(value: &Value<'_>, section: &mut Section) -> Result<(), Fault> {
+    for (name, (members, external)) in map(value, group)? {
+        if !external.is_empty() {
+            section.external.insert(name.clone(), external);
+        }
+        section.groups.insert(name, members);
+    }
+    Ok(())
+}
+
+/// The members of a group, and its external kinds.
+fn group(value: &Value<'_>) -> Result<(Members, BTreeSet<MemberKind>), Fault> {
+    let kind_of = |key: &str| MEMBER_KEYS.into_iter().find(|(name, _)| *name == key).map(|(_, kind)| kind);
+    let entries = table(value)?;
+    let mut external = BTreeSet::new();
+    if let Some(kinds) = entries.get("external") {
+        for item in list(kinds)? {
+            let name = string(item)?;
+            let kind =
+                kind_of(name).ok_or_else(|| fault(item, "`external` lists \"users\", \"hosts\" or \"subnets\""))?;
+            if entries.contains_key(name) {
+                return Err(fault(item, format!("the {name} are both external and listed; remove one of the two")));
+            }
+            external.insert(kind);
+        }
+    }
     let mut members = Members::new();
-    for (key, list) in table(value)? {
-        let known = MEMBER_KEYS.into_iter().find(|(name, _)| name == key.get_ref());
-        let (_, kind) = known.ok_or_else(|| unknown(key, "users, hosts, subnets"))?;
-        for item in
-            list.get_ref().as_array().ok_or_else(|| fault(list, "expected a list, such as [\"a\", \"b\"]"))?.iter()
-        {
+    for (key, items) in entries.iter().filter(|(key, _)| key.get_ref() != "external") {
+        let kind = kind_of(key.get_ref()).ok_or_else(|| unknown(key, "users, hosts, subnets, external"))?;
+        for item in list(items)? {
             members.insert((kind, kind.canonical(string(item)?).map_err(|message| fault(item, message))?));
         }
     }
-    Ok(members)
+    Ok((members, external))
+}
+
+fn list<'a, 'text>(value: &'a Value<'text>) -> Result<&'a [Value<'text>], Fault> {
+    let items = value.get_ref().as_array().ok_or_else(|| fault(value, "expected a list, such as [\"a\", \"b\"]"))?;
+    Ok(items)
 }
 
 fn rules(value: &Value<'_>) -> Result<LicenseRules, Fault> {

@@ -30,6 +30,10 @@ hosts = ["cad-*"]
 subnets = ["192.0.2.0/24"]
 
 [virtual-accounts."Lab 2".groups.empty]
+
+[virtual-accounts."Lab 2".groups.nightly]
+external = ["users"]
+hosts = ["lab-*"]
 "#;
 
 #[test]
@@ -48,6 +52,8 @@ fn a_mistake_in_a_file_is_named_with_its_line() {
         ("'user CORP\\tom'", "\"user CORP\\tom\"", "single quotes"),
         ("cap.\"user *\"", "cap", "`cap.\"group design\" = 2`"),
         ("= 6", "= -6", "number of licenses"),
+        ("[\"users\"]", "[\"hosts\"]", "both external and listed"),
+        ("[\"users\"]", "[\"people\"]", "`external` lists"),
         ("0/24", "7/24", "line 27"),
         ("\"10%\"", "“10%”", "typographic quote"),
         (FILE, "# The export has failed.", "it is empty"),
@@ -117,6 +123,23 @@ INCLUDEALL_BORROW USER bob"#;
     assert_eq!(skipped.len(), 2, "{skipped:?}");
     assert!(skipped[0].reason.contains("only those whom other lines include"), "{skipped:?}");
     assert!(skipped[1].reason.contains("everyone who is not denied"), "{skipped:?}");
+}
+
+#[test]
+fn a_comment_without_a_space_adds_no_members() {
+    let conversion = flexnet::convert("GROUP cad ann \"c#\" bob#left in May", "Lab").unwrap();
+    assert_eq!(conversion.file.main.groups["cad"], Members::from([(User, "ann".into()), (User, "c#".into())]));
+    assert!(conversion.skipped[0].reason.contains("\"bob#left\" and the rest"), "{:?}", conversion.skipped);
+}
+
+#[test]
+fn a_cap_for_all_groups_goes_to_each_group_without_its_own() {
+    let options = "MAX 2 X GROUP ALL_GROUPS\nMAX 5 X GROUP b\nGROUP a ann\nGROUP b bob\nHOST_GROUP c n1";
+    let conversion = flexnet::convert(options, "Lab").unwrap();
+    let expected: RuleFile = "licenses.X.cap = { 'group a' = 2, 'group b' = 5 }".parse().unwrap();
+    assert_eq!(conversion.file.main.licenses, expected.main.licenses);
+    assert!(conversion.skipped.is_empty());
+    assert!(flexnet::convert("MAX 2 X GROUP ALL_GROUPS", "Lab").unwrap().skipped[0].reason.contains("no group"));
 }
 
 #[test]

@@ -32,6 +32,10 @@ fn section(f: &mut Formatter<'_>, prefix: &str, section: &Section) -> Result {
     }
     for (name, members) in &section.groups {
         writeln!(f, "\n[{prefix}groups.{}]", key(name))?;
+        if let Some(kinds) = section.external.get(name) {
+            let keys = MEMBER_KEYS.into_iter().filter(|(_, kind)| kinds.contains(kind));
+            list(f, "external", keys.map(|(name, _)| string(name)).collect())?;
+        }
         for (name, kind) in MEMBER_KEYS {
             list(f, name, members.iter().filter(|member| member.0 == kind).map(|(_, value)| string(value)).collect())?;
         }

@@ -2,5 +2,8 @@
 
 pub mod certificates;
 mod commands;
+mod groups;
+mod memory;
 pub mod resave;
 mod whole;
+mod worst;

@@ -7,7 +7,8 @@ use fixtures::rig::{authorize, complete, entitlement, perpetual};
 use license::*;
 
 pub fn requests() -> Vec<Requests> {
-    let mut all = vec![bridged(10).0, super::version_9::shortages(10).0, ended(), private(), holds()];
+    let mut all =
+        vec![bridged(10).0, super::version_9::shortages(10).0, ended(), private(), holds(), external_groups()];
     all.extend(super::version_10_restore::requests());
     all
 }
@@ -113,4 +114,25 @@ fn the_derived_dates_of_shortages_are_those_that_version_9_has_stored() {
 #[test]
 fn a_bridge_takes_the_place_of_a_renewal_only_before_version_10() {
     assert_eq!([9, 10].map(|version| bridged(version).1), [0, 5]);
+}
+
+/// A group gets its users from a directory, and then a rule file declares its hosts external instead.
+fn external_groups() -> Requests {
+    let mut server = Server::after(pinned(9).pop().unwrap());
+    server.run(Command::UseDataVersion { version: 10 });
+    let Account { id: account, .. } = *server.state.accounts().next().unwrap();
+    server.run(Command::CreateVirtualAccount { account, name: "Nightly".into() });
+    let va = server.state.virtual_accounts(account).find(|va| va.name == "Nightly").unwrap().id;
+    for (kind, value) in [(MemberKind::User, "ann"), (MemberKind::Host, "lab-*"), (MemberKind::User, "bob")] {
+        server.run(Command::SetExternalMembers { va, name: "staff".into(), members: vec![(kind, value.into())] });
+    }
+    let groups = [("staff".to_owned(), Members::new())].into();
+    let external = [("staff".to_owned(), [MemberKind::Host].into())].into();
+    let mut changes = RuleChanges::new(&server.state, account);
+    changes.replace_except(&server.state, va, &groups, &external, []).unwrap();
+    assert_eq!(server.run(Command::ApplyRules { changes: changes.into() }), Outcome::Done);
+    let group = server.state.allocation_group_by_name(va, "staff").unwrap();
+    assert_eq!(group.external, [MemberKind::Host]);
+    assert_eq!(Vec::from_iter(server.state.group_members(group.id).map(|member| &member.value)), ["lab-*"]);
+    server.requests
 }

@@ -27,6 +27,15 @@ pub struct RuleChanges {
     pub(crate) groups: Vec<GroupChange>,
     pub(crate) rules: Vec<RuleChange>,
     pub(crate) deleted_groups: Vec<(VirtualAccountId, GroupId)>,
+    pub(crate) external: Vec<ExternalChange>,
+}
+
+/// The new [`super::AllocationGroup::external`] of a group.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ExternalChange {
+    pub va: VirtualAccountId,
+    pub name: String,
+    pub kinds: Vec<MemberKind>,
 }
 
 /// A new group, or the changed members of one.
@@ -84,10 +93,10 @@ impl RuleChanges {
         is_changed
     }
 
-    /// Gives a virtual account exactly these groups and rules.
+    /// Gives a virtual account exactly these groups and rules. A group that only a rule names stays as it is.
     ///
     /// # Errors
-    /// If a group or rule is given twice, or a rule names a group that is not given.
+    /// If a group or rule is given twice, or a rule names a group that neither is given nor exists.
     pub fn replace(
         &mut self,
         state: &State,
@@ -95,7 +104,19 @@ impl RuleChanges {
         groups: &BTreeMap<String, Members>,
         rules: impl IntoIterator<Item = (NamedRule, u64)>,
     ) -> Result<(), String> {
-        let names = self.replace_groups(state, va, groups)?;
+        self.replace_except(state, va, groups, &BTreeMap::new(), rules)
+    }
+
+    /// As [`Self::replace`], but each of the `groups` keeps its members of the kinds that `external` has for its name.
+    pub fn replace_except(
+        &mut self,
+        state: &State,
+        va: VirtualAccountId,
+        groups: &BTreeMap<String, Members>,
+        external: &BTreeMap<String, BTreeSet<MemberKind>>,
+        rules: impl IntoIterator<Item = (NamedRule, u64)>,
+    ) -> Result<(), String> {
+        let mut names = self.replace_groups(state, va, groups, external)?;
         let key = |license: LicenseId, kind: RuleKind, target: &NamedTarget| match target {
             NamedTarget::User(name) => (license, kind, NamedTarget::User(state.user_key(name).into_owned())),
             NamedTarget::Group(name) => (license, kind, NamedTarget::Group(fold(name).into_owned())),
@@ -109,8 +130,11 @@ impl RuleChanges {
         }
         for ((license, kind, target), count) in rules {
             let text = || format!("the rule \"{}\" of {}", kind.describe(&target, count), state.rule_tag(license));
-            if matches!(&target, NamedTarget::Group(name) if !names.contains(&*fold(name))) {
-                return Err(format!("{} names a group that the file does not define", text()));
+            if let NamedTarget::Group(name) = &target {
+                let is_defined = !names.insert(fold(name).into_owned());
+                if !is_defined && state.allocation_group_by_name(va, name).is_none() {
+                    return Err(format!("{} names a group that is neither in the file nor on the server", text()));
+                }
             }
             let new = || RuleChange { va, license, kind, target: target.clone(), before: None, after: None };
             let change = all.entry(key(license, kind, &target)).or_insert_with(new);
@@ -118,6 +142,8 @@ impl RuleChanges {
                 return Err(format!("{} contradicts \"{}\"", text(), kind.describe(&change.target, other)));
             }
         }
+        let deleted = state.allocation_groups(va).filter(|group| !names.contains(&*fold(&group.name)));
+        self.deleted_groups.extend(deleted.map(|group| (va, group.id)));
         self.rules.extend(all.into_values().filter(|change| change.before != change.after));
         Ok(())
     }
@@ -128,6 +154,7 @@ impl RuleChanges {
         state: &State,
         va: VirtualAccountId,
         groups: &BTreeMap<String, Members>,
+        external: &BTreeMap<String, BTreeSet<MemberKind>>,
     ) -> Result<BTreeSet<String>, String> {
         let mut names = BTreeSet::new();
         for (name, members) in groups {
@@ -136,15 +163,19 @@ impl RuleChanges {
             }
             let known = state.allocation_group_by_name(va, name);
             let stored = known.into_iter().flat_map(|group| state.group_members(group.id));
-            let stored: Members = stored.map(|member| (member.kind, member.value.clone())).collect();
+            let kinds = Vec::from_iter(external.get(name).into_iter().flatten().copied());
+            let owned = stored.filter(|member| !kinds.contains(&member.kind));
+            let stored: Members = owned.map(|member| (member.kind, member.value.clone())).collect();
             if known.is_none() || stored != *members {
                 let add = members.difference(&stored).cloned().collect();
                 let remove = stored.difference(members).cloned().collect();
                 self.groups.push(GroupChange { va, name: name.clone(), add, remove });
             }
+            // During an upgrade, the members stay too. Only an export cannot tell yet that they are external.
+            if state.has_external_groups() && kinds != external_kinds(state, va, name) {
+                self.external.push(ExternalChange { va, name: name.clone(), kinds });
+            }
         }
-        let deleted = state.allocation_groups(va).filter(|group| !names.contains(&*fold(&group.name)));
-        self.deleted_groups.extend(deleted.map(|group| (va, group.id)));
         Ok(names)
     }
 
@@ -152,7 +183,10 @@ impl RuleChanges {
     #[must_use]
     pub fn virtual_accounts(&self) -> BTreeSet<VirtualAccountId> {
         let of_groups = self.groups.iter().map(|group| group.va).chain(self.deleted_groups.iter().map(|(va, _)| *va));
-        of_groups.chain(self.rules.iter().map(|rule| rule.va)).collect()
+        of_groups
+            .chain(self.external.iter().map(|change| change.va))
+            .chain(self.rules.iter().map(|rule| rule.va))
+            .collect()
     }
 
     /// The changes in words, for the state before them: overage limits, rules, then groups.
@@ -181,7 +215,16 @@ impl RuleChanges {
             });
             is_new.then(|| line(Some(*va), true, format!("group {name}"))).into_iter().chain(members)
         });
-        overage.chain(rules).chain(deleted).chain(groups)
+        let mut external = Vec::new();
+        for ExternalChange { va, name, kinds } in &self.external {
+            let before = external_kinds(state, *va, name);
+            let removed = before.iter().filter(|kind| !kinds.contains(kind));
+            let added = kinds.iter().filter(|kind| !before.contains(kind));
+            let text = |kind: &MemberKind| format!("group {name}: external {kind}s");
+            external.extend(removed.map(|kind| line(Some(*va), false, text(kind))));
+            external.extend(added.map(|kind| line(Some(*va), true, text(kind))));
+        }
+        overage.chain(rules).chain(deleted).chain(groups).chain(external)
     }
 
     /// One line for each of the first changes. `None` if nothing changes.
@@ -197,4 +240,8 @@ impl RuleChanges {
         lines.extend((rest > 0).then(|| format!("{account}: and {rest} more")));
         (!lines.is_empty()).then(|| lines.join("\n"))
     }
+}
+
+fn external_kinds<'a>(state: &'a State, va: VirtualAccountId, name: &str) -> &'a [MemberKind] {
+    state.allocation_group_by_name(va, name).map_or(&[], |group| group.external.as_slice())
 }

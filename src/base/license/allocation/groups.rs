@@ -9,7 +9,27 @@ use crate::state::State;
 use imbl::OrdMap;
 use ipnet::IpNet;
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 use std::net::IpAddr;
+
+/// The members that a change of a group removes, unless it adds them.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Replaced {
+    Nothing,
+    /// Those of the kinds that it adds.
+    GivenKinds,
+    All,
+}
+
+impl Replaced {
+    pub const fn all_if(replace: bool) -> Self {
+        if replace { Self::All } else { Self::Nothing }
+    }
+}
+
+pub(crate) fn kinds_of<'a>(members: impl IntoIterator<Item = &'a (MemberKind, String)>) -> BTreeSet<MemberKind> {
+    members.into_iter().map(|(kind, _)| *kind).collect()
+}
 
 impl MemberKind {
     /// The one spelling in which a member is stored.
@@ -269,7 +289,7 @@ impl State {
         name: &str,
         add: &[(MemberKind, String)],
         remove: &[(MemberKind, String)],
-        replace: bool,
+        replaced: Replaced,
     ) -> Result<GroupChange, Refusal> {
         let known = self.allocation_group_by_name(va, name).map(|group| group.id);
         let is_member = |(kind, value): &(MemberKind, String)| {
@@ -283,8 +303,17 @@ impl State {
                 format!("The {kind} \"{value}\" is not in group \"{name}\"; nothing was changed."),
             ));
         }
-        if let Some(id) = known.filter(|_| replace) {
-            remove.extend(self.group_members(id).map(|member| (member.kind, member.value.clone())));
+        if let Some(id) = known {
+            let kinds = match replaced {
+                Replaced::Nothing => BTreeSet::new(),
+                Replaced::GivenKinds => kinds_of(&add),
+                Replaced::All => BTreeSet::from_iter(self.member_kinds(id)),
+            };
+            for kind in kinds {
+                let later = self.group_members.range((id, kind, String::new())..).map(|(_, member)| member);
+                let stored = later.take_while(|member| (member.group, member.kind) == (id, kind));
+                remove.extend(stored.map(|member| (kind, member.value.clone())));
+            }
         }
         remove.retain(|member| !add.contains(member));
         add.retain(|member| !is_member(member));

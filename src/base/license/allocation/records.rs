@@ -262,6 +262,8 @@ pub struct AllocationGroup {
     pub id: GroupId,
     pub va: VirtualAccountId,
     pub name: String,
+    /// The kinds of members that come from elsewhere, such as a directory, and not from the rule file. Sorted.
+    pub external: Vec<MemberKind>,
 }
 
 /// One member of a group. Each has its own record, because a group can be larger than a record.

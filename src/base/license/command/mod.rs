@@ -654,6 +654,13 @@ pub enum Command {
         /// An earlier command has begun this erasure, and has left its event and audit entry.
         is_continued: bool,
     },
+    /// Creates a group, or replaces its members of the kinds in `members`. These kinds become
+    /// [`crate::AllocationGroup::external`].
+    SetExternalMembers {
+        va: VirtualAccountId,
+        name: String,
+        members: Vec<(MemberKind, String)>,
+    },
     #[cfg(feature = "next")]
     NoteUser {
         name: String,

@@ -21,6 +21,8 @@ impl Command {
             #[cfg(feature = "next")]
             Self::NoteUser { .. } => 11,
             Self::NoteNeeds { .. } | Self::ShareDemand { .. } | Self::EraseUser { .. } => 10,
+            Self::SetExternalMembers { .. } => 10,
+            Self::ApplyRules { changes } if !changes.external.is_empty() => 10,
             Self::SetSettings { settings } if settings.named.contains_key(Settings::NAME_RETENTION) => 10,
             Self::WithTermEnds { command, .. } => command.data_version().max(10),
             Self::WithBinding { command, .. } | Self::WithLostSyncs { command, .. } => command.data_version().max(10),

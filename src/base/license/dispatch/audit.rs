@@ -231,6 +231,9 @@ impl State {
                     format!("{}: {name}{added}{}", va(*id), members_text("removed", remove)),
                 )
             }
+            Command::SetExternalMembers { va: id, name, members } => {
+                ("group-set", format!("{}: {name}{}", va(*id), members_text("external members set to", members)))
+            }
             Command::DeleteGroup { group } => {
                 let group = self.allocation_group(*group)?;
                 ("group-delete", format!("{}: {}", va(group.va), group.name))

@@ -46,6 +46,7 @@ impl State {
         let is_bulk = matches!(
             request.command,
             Command::ChangeGroup { .. }
+                | Command::SetExternalMembers { .. }
                 | Command::DeleteGroup { .. }
                 | Command::ApplyRules { .. }
                 | Command::UseDataVersion { .. }
@@ -223,6 +224,7 @@ impl<'a> Apply<'a> {
             Command::ChangeGroup { va, name, add, remove, replace } => {
                 self.change_group(*va, name, add, remove, *replace)
             }
+            Command::SetExternalMembers { va, name, members } => self.set_external_members(*va, name, members),
             Command::DeleteGroup { group } => self.delete_group(*group),
             Command::LimitOverage { license, limit } => self.limit_overage(*license, *limit),
             Command::WithHolder { user, group, command } => self.create_token_for(user, *group, command),

@@ -1,5 +1,6 @@
 //! Groups of users, hosts and subnets.
 
+use super::allocation::invalid;
 use super::{gone, page_of};
 use crate::service::{Call, Service};
 use crate::view::{View, account_name, vendor_name};
@@ -14,6 +15,7 @@ use tonic::Request;
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Change {
     Set,
+    SetExternal,
     Add,
     Remove,
 }
@@ -34,6 +36,10 @@ impl proto::calls::Groups for Service {
 
     async fn set(&self, request: Request<GroupMembersRequest>) -> Result<Group, AdminError> {
         self.change_group(request, Change::Set).await
+    }
+
+    async fn set_external(&self, request: Request<GroupMembersRequest>) -> Result<Group, AdminError> {
+        self.change_group(request, Change::SetExternal).await
     }
 
     async fn add(&self, request: Request<GroupMembersRequest>) -> Result<Group, AdminError> {
@@ -64,11 +70,15 @@ impl Service {
             let permit = view.permit(Action::ManageInstances, Place::VirtualAccount(va))?;
             let name = input::typed::trim(&group).to_owned();
             let kinds = [(MemberKind::User, users), (MemberKind::Host, hosts), (MemberKind::Subnet, subnets)];
-            let members = kinds
+            let members: Vec<_> = kinds
                 .into_iter()
                 .flat_map(|(kind, values)| values.into_iter().map(move |value| (kind, value)))
                 .collect();
             let (add, remove) = match change {
+                Change::SetExternal if members.is_empty() => {
+                    return Err(invalid("users", "no members were given").hint("name users, hosts or subnets"));
+                }
+                Change::SetExternal => return Ok((permit, Command::SetExternalMembers { va, name, members })),
                 Change::Set | Change::Add => (members, Vec::new()),
                 Change::Remove => (Vec::new(), as_stored(view.state, view.group(va, &name)?, members)),
             };

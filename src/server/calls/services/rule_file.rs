@@ -103,8 +103,11 @@ fn export(view: View<'_>, request: &ExportRulesRequest) -> Result<RuleFile, Admi
 fn section(state: &State, va: VirtualAccountId) -> Section {
     let mut section = Section::default();
     for group in state.allocation_groups(va) {
-        let members = state.group_members(group.id).map(|member| (member.kind, member.value.clone()));
-        section.groups.insert(group.name.clone(), members.collect());
+        let owned = state.group_members(group.id).filter(|member| !group.external.contains(&member.kind));
+        section.groups.insert(group.name.clone(), owned.map(|member| (member.kind, member.value.clone())).collect());
+        if !group.external.is_empty() {
+            section.external.insert(group.name.clone(), group.external.iter().copied().collect());
+        }
     }
     for rule in state.allocation_rules(va) {
         let rules = section.licenses.entry(state.rule_tag(rule.license).to_owned()).or_default();
@@ -153,7 +156,7 @@ impl<'a> Plan<'a> {
         for (va, section) in sections(view, account, &file, &empty)? {
             let rules = rules_of(view, account, va.id, section)?;
             plan.changes
-                .replace(state, va.id, &section.groups, rules)
+                .replace_except(state, va.id, &section.groups, &section.external, rules)
                 .map_err(|why| unusable(format!("in {}, {why}", va.name)))?;
             plan.scope.push(va.id);
         }

@@ -1,11 +1,13 @@
 //! Changes of groups.
 
 use crate::allocation::changes::GroupChange;
+use crate::allocation::groups::{Replaced, kinds_of};
 use crate::allocation::limits::{MAX_GROUP_MEMBERS, MAX_GROUPS};
 use crate::allocation::{AllocationGroup, GroupMember, MEMBERS_PER_COMMAND, MemberKind, Regrouping, RuleTarget, fold};
 use crate::basics::{GroupId, InstanceId, Reason, Refusal, VirtualAccountId, at, inputs, refuse};
 use crate::products::Instance;
 use crate::state::{Apply, Done, Outcome};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 pub(crate) fn check_group_name(name: &str) -> Result<(), Refusal> {
@@ -21,6 +23,17 @@ impl Apply<'_> {
         remove: &[(MemberKind, String)],
         replace: bool,
     ) -> Done {
+        self.edit_group(va, name, add, remove, Replaced::all_if(replace))
+    }
+
+    fn edit_group(
+        &mut self,
+        va: VirtualAccountId,
+        name: &str,
+        add: &[(MemberKind, String)],
+        remove: &[(MemberKind, String)],
+        replaced: Replaced,
+    ) -> Done {
         self.va(va)?;
         check_group_name(name)?;
         if add.len() + remove.len() > MEMBERS_PER_COMMAND {
@@ -28,12 +41,35 @@ impl Apply<'_> {
             return Err(refuse(Reason::Limit, message));
         }
         let kinds = self.state.allocation_group_by_name(va, name).map(|group| self.state.member_kinds(group.id));
-        let group = self.change_members(va, name, add, remove, replace)?;
+        let group = self.change_members(va, name, add, remove, replaced)?;
         // The index knows which rules need a user, a host or an address.
         if kinds.is_some_and(|kinds| kinds != self.state.member_kinds(group)) {
             self.index_rules_in(va);
         }
         Ok(Outcome::Created(group.0))
+    }
+
+    pub fn set_external_members(&mut self, va: VirtualAccountId, name: &str, members: &[(MemberKind, String)]) -> Done {
+        let outcome = self.edit_group(va, name, members, &[], Replaced::GivenKinds)?;
+        let earlier = self.state.allocation_group_by_name(va, name).into_iter().flat_map(|group| &group.external);
+        let kinds: BTreeSet<MemberKind> = earlier.copied().chain(kinds_of(members)).collect();
+        self.set_external_kinds(va, name, &Vec::from_iter(kinds))?;
+        Ok(outcome)
+    }
+
+    pub fn set_external_kinds(
+        &mut self,
+        va: VirtualAccountId,
+        name: &str,
+        kinds: &[MemberKind],
+    ) -> Result<(), Refusal> {
+        let group = self.state.allocation_group_by_name(va, name).ok_or_else(Refusal::changed)?;
+        if group.external != kinds {
+            let group = AllocationGroup { external: kinds.to_vec(), ..group.clone() };
+            self.state.allocation_groups.put(group, self.changes);
+            self.revise_rules(self.va(va)?.account);
+        }
+        Ok(())
     }
 
     /// The rules that name the group must be indexed again afterwards.
@@ -43,10 +79,10 @@ impl Apply<'_> {
         name: &str,
         add: &[(MemberKind, String)],
         remove: &[(MemberKind, String)],
-        replace: bool,
+        replaced: Replaced,
     ) -> Result<GroupId, Refusal> {
         let known = self.state.allocation_group_by_name(va, name).map(|group| group.id);
-        let GroupChange { add, remove, .. } = self.state.member_changes(va, name, add, remove, replace)?;
+        let GroupChange { add, remove, .. } = self.state.member_changes(va, name, add, remove, replaced)?;
         let groups = self.state.allocation_groups.len() + usize::from(known.is_none());
         if groups > MAX_GROUPS || self.state.group_members.len() + add.len() - remove.len() > MAX_GROUP_MEMBERS {
             let message = format!(
@@ -70,7 +106,9 @@ impl Apply<'_> {
     fn create_group(&mut self, va: VirtualAccountId, name: &str) -> GroupId {
         let id = GroupId(self.next_id());
         self.state.index.memberships.entry(va).or_default().groups.insert(fold(name).into_owned(), id);
-        self.state.allocation_groups.put(AllocationGroup { id, va, name: name.to_owned() }, self.changes);
+        self.state
+            .allocation_groups
+            .put(AllocationGroup { id, va, name: name.to_owned(), external: Vec::new() }, self.changes);
         id
     }
 

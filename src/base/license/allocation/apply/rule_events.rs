@@ -1,6 +1,7 @@
 //! The events for changes of rules and groups. Unlike the audit log, everybody who sees the license can read them.
 
 use crate::allocation::changes::{GroupChange, RuleChange};
+use crate::allocation::groups::Replaced;
 use crate::allocation::{AllocationRule, MemberKind, RuleChanges, RuleKind, RuleTarget};
 use crate::basics::{AccountId, GroupId, LicenseId, MAX_MESSAGE, VirtualAccountId, inputs};
 use crate::command::Command;
@@ -41,7 +42,11 @@ impl State {
                 of_rule(*va, *license, (*kind, target.clone()), *count)
             }
             Command::ChangeGroup { va, name, add, remove, replace } => {
-                let change = self.member_changes(*va, name, add, remove, *replace);
+                let change = self.member_changes(*va, name, add, remove, Replaced::all_if(*replace));
+                change.ok().and_then(|change| self.group_event(&change))
+            }
+            Command::SetExternalMembers { va, name, members } => {
+                let change = self.member_changes(*va, name, members, &[], Replaced::GivenKinds);
                 change.ok().and_then(|change| self.group_event(&change))
             }
             Command::DeleteGroup { group } => self.deletion_event(*group),

@@ -1,7 +1,8 @@
 //! Applies the changes of a rule file at once.
 
 use super::groups::check_group_name;
-use crate::allocation::changes::{GroupChange, RuleChange};
+use crate::allocation::changes::{ExternalChange, GroupChange, RuleChange};
+use crate::allocation::groups::Replaced;
 use crate::allocation::limits::{CHANGES_PER_RULE_FILE, MAX_ALLOCATION_RULES};
 use crate::allocation::{AllocationRule, NamedTarget, RuleChanges, RuleRevision, RuleTarget};
 use crate::basics::{MAX_TEXT, Millis, Reason, Refusal, inputs, refuse};
@@ -40,7 +41,10 @@ impl Apply<'_> {
         }
         for GroupChange { va, name, add, remove } in &changes.groups {
             check_group_name(name).map_err(|refusal| about(&format!("group \"{name}\""), &refusal))?;
-            self.change_members(*va, name, add, remove, false)?;
+            self.change_members(*va, name, add, remove, Replaced::Nothing)?;
+        }
+        for ExternalChange { va, name, kinds } in &changes.external {
+            self.set_external_kinds(*va, name, kinds)?;
         }
         let mut raised = Vec::new();
         for change in changes.rules.iter().filter(|change| change.after.is_some()) {

@@ -1,0 +1,47 @@
+//! A group that is filled from a directory, beside a rule file.
+
+use crate::cli::fake::Node;
+use crate::cli::{stderr, stdout};
+use licraft::license::{Command, DATA_VERSION};
+use licraft::raft::Ledger;
+
+#[test]
+fn a_rule_file_keeps_the_members_that_it_does_not_own() {
+    let node = Node::with_account();
+    node.ledger.must(Command::UseDataVersion { version: DATA_VERSION });
+    let run = |line: &str| stdout(&node.run(&Vec::from_iter(line.split(' '))).success());
+    let path = node.dir.path().join("rules.toml");
+    let with_file = |verb: &str, option: &str, text: &str| {
+        std::fs::write(&path, text).unwrap();
+        node.run(&["rules", verb, path.to_str().unwrap(), option])
+    };
+    let members = || {
+        let state = node.ledger.state();
+        let va = state.accounts().next().unwrap().default_va;
+        let group = state.allocation_group_by_name(va, "design").unwrap();
+        Vec::from_iter(state.group_members(group.id).map(|member| member.value.clone()))
+    };
+
+    run("group add design --user ann,bob --host cad-*");
+    run("group set design --external --user ann,eve");
+    assert_eq!(members(), ["ann", "eve", "cad-*"]);
+    let exported = run("rules export");
+    assert!(exported.ends_with("[groups.design]\nexternal = [\"users\"]\nhosts = [\"cad-*\"]\n"), "{exported}");
+
+    run("group set design --external --user ann,kim");
+    with_file("diff", "--exit-code", &exported).success();
+    with_file("apply", "--yes", &exported.replace("cad-*", "lab-*")).success();
+    assert_eq!(members(), ["ann", "kim", "lab-*"]);
+
+    with_file("apply", "--yes", "licenses.'*'.allow = ['group Design']").success();
+    assert_eq!(members(), ["ann", "kim", "lab-*"]);
+    let mistyped = with_file("apply", "--yes", "licenses.'*'.allow = ['group desing']").failure();
+    assert!(stderr(&mistyped).contains("neither in the file nor on the server"));
+
+    let owning = stdout(&with_file("apply", "--yes", "groups.design.users = ['joe']").success());
+    assert!(owning.contains("- group design: external users"), "{owning}");
+    assert_eq!(members(), ["joe"]);
+    with_file("apply", "--yes", &exported).success();
+    assert_eq!(members(), ["joe", "cad-*"]);
+    assert_eq!(run("rules export"), exported);
+}
