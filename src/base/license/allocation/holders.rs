@@ -7,16 +7,59 @@ use crate::products::{Holder, Instance};
 use crate::state::State;
 use crate::terms::CountedBy;
 use imbl::{OrdMap, OrdSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// A license in a virtual account, and a kind of name with the name.
 type Group = (VirtualAccountId, LicenseId, CountedBy, String);
+
+/// How many instances of one [`Group`] have each count and set of targets.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+struct Sharers(OrdMap<(u64, Arc<[RuleTarget]>), u64>);
+
+impl Sharers {
+    fn change(&mut self, targets: &[RuleTarget], before: u64, after: u64) {
+        if before > 0 {
+            adjust(&mut self.0, (before, targets.into()), 1, 0);
+        }
+        if after > 0 {
+            adjust(&mut self.0, (after, targets.into()), 0, 1);
+        }
+    }
+
+    /// The licenses that the pool counts for them. Each can fill a reservation of any instance that uses it.
+    ///
+    /// Suppose Ann uses 3 licenses on a device and Bob uses 1. Then 2 are Ann's, and 1 is Ann's or Bob's.
+    fn licenses(&self) -> Vec<(BTreeSet<RuleTarget>, u64)> {
+        let mut licenses = Vec::new();
+        let mut users = BTreeSet::new();
+        let mut highest_first = self.0.keys().rev().peekable();
+        while let Some((count, targets)) = highest_first.next() {
+            users.extend(targets.iter().cloned());
+            let next = highest_first.peek().map_or(0, |(next, _)| *next);
+            if *count > next {
+                licenses.push((users.clone(), count - next));
+            }
+        }
+        licenses
+    }
+
+    fn add_to(&self, reservations: &mut Reservations) {
+        self.licenses().into_iter().for_each(|(targets, count)| reservations.adjust(targets, 0, count));
+    }
+
+    fn remove_from(&self, reservations: &mut Reservations) {
+        self.licenses().into_iter().for_each(|(targets, count)| reservations.adjust(targets, count, 0));
+    }
+}
 
 /// The index of instances with a [`Holder`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Holders {
     /// The instances that share a license, by their counts.
     shares: OrdSet<(Group, u64, InstanceId)>,
+    /// The same instances as reservations see them.
+    sharers: OrdMap<Group, Sharers>,
     /// The sums of the counts for each user, label and group.
     sums: OrdMap<(PoolKey, RuleTarget), u64>,
     /// The same for each combination of several, from which a new reservation learns its overlaps.
@@ -70,7 +113,20 @@ impl Holders {
         if targets.len() > 1 {
             adjust(&mut self.combinations, (pool, targets[..].into()), before, after);
         }
-        if let Some(reservations) = self.reservations.get_mut(&pool) {
+        let mut reservations = self.reservations.get_mut(&pool);
+        if let Some(group) = instance.group(license) {
+            let old = self.sharers.remove(&group).unwrap_or_default();
+            let mut new = old.clone();
+            new.change(&targets, before, after);
+            if let Some(reservations) = reservations.take_if(|all| all.reserved.counts_shared_once) {
+                old.remove_from(reservations);
+                new.add_to(reservations);
+            }
+            if !new.0.is_empty() {
+                self.sharers.insert(group, new);
+            }
+        }
+        if let Some(reservations) = reservations {
             reservations.adjust(targets, before, after);
         }
     }
@@ -84,7 +140,7 @@ impl Holders {
     }
 
     pub fn reserve(&mut self, pool: PoolKey, reserved: &Reserved) {
-        if reserved.is_empty() {
+        if reserved.counts.is_empty() {
             self.reservations.remove(&pool);
             return;
         }
@@ -92,7 +148,7 @@ impl Holders {
             return;
         }
         let mut reservations = Reservations::new(reserved.clone());
-        for target in reserved.keys() {
+        for target in reserved.counts.keys() {
             reservations.adjust([target.clone()], 0, self.sum(pool, target));
         }
         // That has counted a product once for each of its reservations.
@@ -101,7 +157,20 @@ impl Holders {
             targets.iter().for_each(|target| reservations.adjust([target.clone()], *count, 0));
             reservations.adjust(targets.iter().cloned(), 0, *count);
         }
+        if reserved.counts_shared_once {
+            for sharers in self.sharers_in(pool) {
+                for ((count, targets), instances) in &sharers.0 {
+                    reservations.adjust(targets.iter().cloned(), count * instances, 0);
+                }
+                sharers.add_to(&mut reservations);
+            }
+        }
         self.reservations.insert(pool, reservations);
+    }
+
+    fn sharers_in(&self, (va, license): PoolKey) -> impl Iterator<Item = &Sharers> {
+        let groups = self.sharers.range((va, license, CountedBy::Instance, String::new())..);
+        groups.take_while(move |(group, _)| (group.0, group.1) == (va, license)).map(|(_, sharers)| sharers)
     }
 
     /// See [`State::sharer`].

@@ -15,6 +15,7 @@ pub(crate) struct PoolRules {
     by_need: BTreeMap<(Occasion, MemberKind), Vec<Arc<AllocationRule>>>,
     pub(crate) seat_rules: SeatRules,
     pub reserved_total: u64,
+    counts_shared_once: bool,
     /// Whether a rule depends on the user, and on the label.
     pub names_users: bool,
     pub names_labels: bool,
@@ -35,6 +36,7 @@ impl PoolRules {
             by_need: BTreeMap::new(),
             seat_rules: SeatRules { va, license, counts: BTreeMap::new() },
             reserved_total: 0,
+            counts_shared_once: state.has_freed_seats(),
             names_users: false,
             names_labels: false,
         };
@@ -78,7 +80,8 @@ impl PoolRules {
     }
 
     pub fn reserved(&self) -> Reserved {
-        Arc::new(self.of(RuleKind::Reserve).map(|rule| (rule.target.clone(), rule.count)).collect())
+        let counts = self.of(RuleKind::Reserve).map(|rule| (rule.target.clone(), rule.count)).collect();
+        Reserved { counts: Arc::new(counts), counts_shared_once: self.counts_shared_once }
     }
 }
 

@@ -80,10 +80,18 @@ impl State {
             .filter(|rules| rules.license != LicenseId::ALL && !rules.counts.is_empty())
     }
 
-    /// How many the products of a rule's target have together.
+    /// How many the products of a rule's target have together. A reservation counts a shared license once.
     #[must_use]
     pub fn held_under(&self, rule: &AllocationRule) -> u64 {
-        self.index.holders.sum((rule.va, rule.license), &rule.target)
+        let pool = (rule.va, rule.license);
+        match self.index.holders.reservations(pool) {
+            Some(reservations)
+                if rule.kind == RuleKind::Reserve && reservations.reserved.counts.contains_key(&rule.target) =>
+            {
+                reservations.used_by(&rule.target)
+            }
+            _ => self.index.holders.sum(pool, &rule.target),
+        }
     }
 
     /// How many the products with this user or label have together.

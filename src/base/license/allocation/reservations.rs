@@ -13,8 +13,14 @@ use imbl::OrdMap;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// The reserved count of each target.
-pub(crate) type Reserved = Arc<BTreeMap<RuleTarget, u64>>;
+/// What the rules of a pool reserve.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Reserved {
+    pub counts: Arc<BTreeMap<RuleTarget, u64>>,
+    /// Whether a license that several instances share counts once, as in the pool. Before data version 10, each
+    /// instance counts.
+    pub counts_shared_once: bool,
+}
 
 /// The reservations of a pool, and their use.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -26,6 +32,8 @@ pub(crate) struct Reservations {
     filled: u64,
     /// The use by products that match several.
     overlapping: OrdMap<Arc<[RuleTarget]>, u64>,
+    /// The same use, for each reservation that it matches.
+    overlapping_by_target: OrdMap<RuleTarget, u64>,
 }
 
 /// The unused reservations as one product sees them.
@@ -37,7 +45,14 @@ pub(crate) struct Unused {
 
 impl Reservations {
     pub fn new(reserved: Reserved) -> Self {
-        Self { total: reserved.values().sum(), reserved, single: OrdMap::new(), filled: 0, overlapping: OrdMap::new() }
+        Self {
+            total: reserved.counts.values().sum(),
+            reserved,
+            single: OrdMap::new(),
+            filled: 0,
+            overlapping: OrdMap::new(),
+            overlapping_by_target: OrdMap::new(),
+        }
     }
 
     /// Changes the use by products with these targets.
@@ -45,12 +60,22 @@ impl Reservations {
         match &self.matched(targets)[..] {
             [] => {}
             [target] => {
-                let reserved = self.reserved[target];
+                let reserved = self.reserved.counts[target];
                 let used = adjust(&mut self.single, target.clone(), before, after);
                 self.filled = self.filled + used.min(reserved) - (used + before - after).min(reserved);
             }
-            several => _ = adjust(&mut self.overlapping, several.into(), before, after),
+            several => {
+                adjust(&mut self.overlapping, several.into(), before, after);
+                for target in several {
+                    adjust(&mut self.overlapping_by_target, target.clone(), before, after);
+                }
+            }
         }
+    }
+
+    /// How many licenses the products of a reservation's target have in use.
+    pub fn used_by(&self, target: &RuleTarget) -> u64 {
+        [&self.single, &self.overlapping_by_target].into_iter().filter_map(|sums| sums.get(target)).sum()
     }
 
     pub fn unused(&self, instance: &Instance) -> Unused {
@@ -63,7 +88,7 @@ impl Reservations {
     }
 
     fn matched(&self, targets: impl IntoIterator<Item = RuleTarget>) -> Targets {
-        targets.into_iter().filter(|target| self.reserved.contains_key(target)).collect()
+        targets.into_iter().filter(|target| self.reserved.counts.contains_key(target)).collect()
     }
 }
 
@@ -131,7 +156,7 @@ impl<'a> Matching<'a> {
 
     fn slot(&mut self, target: &'a RuleTarget) -> &mut Slot<'a> {
         let Reservations { reserved, single, .. } = self.reservations;
-        let room = || reserved[target].saturating_sub(single.get(target).copied().unwrap_or(0));
+        let room = || reserved.counts[target].saturating_sub(single.get(target).copied().unwrap_or(0));
         self.slots.entry(target).or_insert_with(|| Slot { room: room(), placed: Vec::new() })
     }
 }
@@ -183,10 +208,16 @@ impl State {
     pub(crate) fn reservations_with(&self, instance: &Instance, license: LicenseId) -> Option<Reservations> {
         let mut reservations = self.index.holders.reservations((instance.va, license))?.clone();
         let has_changed = |stored: &&Instance| stored.holder != instance.holder || stored.usage != instance.usage;
-        if let Some(stored) = self.instance(instance.id).filter(has_changed) {
-            reservations.adjust(stored.targets(), stored.count(license), 0);
-            reservations.adjust(instance.targets(), 0, instance.count(license));
+        let Some(stored) = self.instance(instance.id).filter(has_changed) else { return Some(reservations) };
+        if stored.group(license).is_some() || instance.group(license).is_some() {
+            // What it adds depends on the instances that share the license.
+            let mut holders = self.index.holders.clone();
+            holders.change(stored, license, stored.count(license), 0);
+            holders.change(instance, license, 0, instance.count(license));
+            return holders.reservations((instance.va, license)).cloned();
         }
+        reservations.adjust(stored.targets(), stored.count(license), 0);
+        reservations.adjust(instance.targets(), 0, instance.count(license));
         Some(reservations)
     }
 }

@@ -33,6 +33,10 @@ impl Apply<'_> {
         }
         if begins(10) {
             self.keep_shortage_dates();
+            // Reservations now count a shared license once.
+            for pool in Vec::from_iter(self.state.index.rules.keys().copied()) {
+                self.index_rules(pool);
+            }
         }
         // A new server starts with the newest version.
         if !self.state.members.is_empty() {
