@@ -49,6 +49,11 @@ pub enum Denial {
     /// A rule forbids borrowing. The product keeps what it has.
     BorrowingByRule,
     ReleaseDateMissing,
+    /// Unlike [`Self::SeatFreed`], it outlasts the agent's own retries. See `seats/apply/freed.rs`.
+    FreedByAdministrator {
+        /// Whether a response has told the product.
+        is_known: bool,
+    },
 }
 
 /// Why too few licenses are free.
@@ -177,6 +182,11 @@ impl fmt::Display for RefusedLicense {
                 write!(f, "\"{tag}\" cannot be borrowed; request it over the network, or ask an administrator.")
             }
             Denial::SeatFreed => write!(f, "The seat of \"{tag}\" was freed; request it again."),
+            Denial::FreedByAdministrator { .. } => write!(
+                f,
+                "An administrator has freed the seat of \"{tag}\"; to ask again, release the license first or start a \
+                 new job."
+            ),
             Denial::NotBorrowable => write!(f, "\"{tag}\" cannot be borrowed; request it over the network."),
             Denial::AlreadyBorrowed => {
                 write!(f, "\"{tag}\" is borrowed; borrow the higher count, too, or give it back first.")
@@ -210,7 +220,7 @@ names!(Denial {
     Self::NotEnough { .. } | Self::Unavailable { .. } => "not-enough-licenses",
     Self::SeatsUnsupported => "seats-unsupported",
     Self::SeatsRecovering => "seats-recovering",
-    Self::SeatFreed => "seat-freed",
+    Self::SeatFreed | Self::FreedByAdministrator { .. } => "seat-freed",
     Self::VersionNotAllowed | Self::MaintenanceEnded | Self::ReleaseDateMissing => "version-not-allowed",
     Self::NotBorrowable | Self::BorrowingUnpaid => "not-borrowable",
     Self::AlreadyBorrowed => "already-borrowed",

@@ -56,6 +56,21 @@ fn a_resumed_job_asks_for_its_seat_again() {
 }
 
 #[test]
+fn a_job_whose_seat_is_freed_follows_on_lost_and_leaves_the_seat_to_others() {
+    let farm = Farm::new(Cluster::alone(), 2, 10, "--ephemeral");
+    let mut hung = farm.start_with_daemon("hung", "");
+    let _paused = farm.start_with_daemon("paused", "--on-lost pause");
+    for seat in farm.json("seat list").as_array().unwrap() {
+        farm.json(&format!("seat free id:{} SOLVER --yes", seat["instanceId"]));
+    }
+    assert_eq!(hung.code(), Some(75));
+    farm.until("paused.said", "an administrator has freed the seat");
+    farm.until_states("paused", ['T', 'T']);
+    assert_eq!(farm.names("seat list"), [""; 0]);
+    assert_eq!(farm.start("colleague", "", "true").code(), Some(0));
+}
+
+#[test]
 fn a_wait_lasts_its_time_through_an_outage_and_ends_at_a_permanent_error() {
     let mut farm = Farm::new(Cluster::alone(), 1, 60, "--ephemeral");
     let client = farm.cluster.host(CLIENT).address();

@@ -50,7 +50,7 @@ impl Args {
     }
 
     /// A request releases what it does not name. A registered product keeps all but its seats.
-    fn wanted(&self, status: Status) -> Vec<LicenseCount> {
+    pub(super) fn wanted(&self, status: Status) -> Vec<LicenseCount> {
         let lasting = status.licenses.into_iter().filter(|held| held.count > 0 && held.lease_seconds_left.is_none());
         let is_kept =
             |held: &LicenseLine| self.licenses.iter().all(|named| named.tag != held.tag || named.count < held.count);

@@ -11,6 +11,8 @@ use tokio_util::sync::CancellationToken;
 
 /// A longer gap between two checks is a suspension. A shorter gap cannot cost a lease.
 const SUSPENSION_SECONDS: i64 = 2;
+/// How long a job leaves a freed seat to the colleague for whom the administrator has freed it.
+const LEFT_TO_OTHERS: Duration = Duration::from_secs(60);
 
 /// Why the command no longer just runs.
 enum Change {
@@ -80,7 +82,7 @@ impl Args {
             };
             let result = tokio::select! {
                 exit = program.exit() => return exit,
-                result = self.take(agent, limit) => result,
+                result = self.take_again(agent, limit) => result,
             };
             match result {
                 Ok(()) => {
@@ -98,6 +100,24 @@ impl Args {
                 }
             }
         }
+    }
+
+    async fn take_again(&self, agent: &Agent, limit: Option<Duration>) -> Result<(), NoSeats> {
+        let status = agent.status();
+        let is_freed = |tag: &str| status.refused.iter().any(|denial| denial.tag == tag && denial.code == "seat-freed");
+        let outlasts_loss = matches!(self.on_lost, OnLost::Pause | OnLost::Continue);
+        if outlasts_loss && self.licenses.iter().any(|wanted| is_freed(&wanted.tag)) {
+            let seconds = LEFT_TO_OTHERS.as_secs();
+            say(format!("an administrator has freed the seat; the job requests it again in {seconds} seconds"));
+            // The server denies a freed seat until the job has released it.
+            let mut kept = self.wanted(status.clone());
+            kept.retain(|wanted| !is_freed(&wanted.tag));
+            if let Err(error) = agent.clone().request(kept).await {
+                say(error);
+            }
+            self.renewing(agent, tokio::time::sleep(LEFT_TO_OTHERS)).await;
+        }
+        self.take(agent, limit).await
     }
 
     async fn next_change(

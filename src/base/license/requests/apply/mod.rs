@@ -12,6 +12,7 @@ use crate::products::{
     IdCertificate, Instance, LastAnswer, LastRequest, RevocationReason, Sender, check_certificate, speaker,
 };
 use crate::state::{Apply, Done, Outcome};
+use std::borrow::Cow;
 
 pub(crate) fn check_borrower(instance: &Instance, sender: &Sender) -> Result<(), Refusal> {
     if instance.ephemeral && sender.borrow_days.is_some() {
@@ -117,10 +118,19 @@ impl Apply<'_> {
         check_borrower(instance, sender)?;
         let before = instance.usage.clone();
         let has_waited = self.state.waiter(instance.id).is_some();
-        let refused = self.use_licenses(instance, account, asked, sender, separately)?;
+        let freed = self.deny_freed(instance, asked, sender);
+        let is_freed = |tag: &str| freed.iter().any(|denial| denial.tag == tag);
+        let mut usage = Cow::Borrowed(asked);
+        if !freed.is_empty() {
+            usage.to_mut().retain(|(tag, _)| !is_freed(tag));
+        }
+        let mut refused = self.use_licenses(instance, account, &usage, sender, separately)?;
+        refused.extend(freed.iter().cloned());
         let response = self.grant(instance, account, refused, sender);
         if let LastAnswer::Authorized { refused, .. } = &response {
-            self.note_demand(instance, &before, refused, has_waited);
+            // The retries of a hung product are no demand.
+            let unmet = Vec::from_iter(refused.iter().filter(|denial| !is_freed(&denial.tag)).cloned());
+            self.note_demand(instance, &before, &unmet, has_waited);
         }
         Ok(response)
     }

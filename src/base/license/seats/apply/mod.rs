@@ -3,9 +3,10 @@
 
 pub(super) mod borrow;
 mod claims;
+mod freed;
 mod sums;
 
-use super::{IDLE_JOB_SECONDS, LEASES_PER_COMMAND, Seat, Silent, Unreturned};
+use super::{LEASES_PER_COMMAND, Seat, Silent, Unreturned};
 use crate::basics::{Denial, InstanceId, LicenseId, Millis, Reason, refuse};
 use crate::demand::HoldEnding;
 use crate::history::{Severity, Subject};
@@ -80,7 +81,7 @@ impl Apply<'_> {
     fn end_silent(&mut self, instance: &Instance, over: impl Fn(u64) -> bool) {
         let place = self.state.waiter(instance.id).map(|waiter| waiter.lease_seconds);
         let longest = instance.leased().map(Seat::believed).chain(place).max();
-        if instance.ephemeral && over(longest.unwrap_or(IDLE_JOB_SECONDS)) {
+        if instance.ephemeral && over(longest.unwrap_or_else(|| self.state.seatless_lease(instance.id))) {
             instance.leased().for_each(|seat| self.expect_ending(instance.id, seat.license, HoldEnding::Expired));
             self.release_instance(instance.id, RevocationReason::CessationOfOperation);
             return;
@@ -112,6 +113,7 @@ impl Apply<'_> {
         if freed.is_empty() {
             return Err(refuse(Reason::NotFound, format!("Instance {id} holds no seat of this license.")));
         }
+        self.mark_freed(id, license);
         self.note_freed(id, &freed, "an administrator has freed it");
         holder.iter().for_each(|holder| self.note_freed_early(holder, license));
         Ok(Outcome::Done)
