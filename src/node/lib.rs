@@ -205,7 +205,7 @@ async fn start_again(node: &Node, stop: &CancellationToken, signals: &mut [Signa
 
 /// The one service behind the command line, REST and the pages.
 fn service(node: &Arc<Node>) -> Service {
-    let Process { ledger, clock, metrics, .. } = &node.process;
+    let Process { ledger, clock, metrics, leases, .. } = &node.process;
     let sealing = node.clone();
     let certifying = node.clone();
     Service::new(Parts {
@@ -220,6 +220,7 @@ fn service(node: &Arc<Node>) -> Service {
         clock: clock.clone(),
         metrics: metrics.clone(),
     })
+    .with_leases(leases.clone())
     .with_pages_at(node.config().public_address(), node.config().https.gui.port())
 }
 

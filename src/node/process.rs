@@ -9,8 +9,9 @@ use ha::joining::pairing::PairingCodes;
 use ha::observation::finding::Found;
 use machine::{Clock, Host};
 use parking_lot::Mutex;
+use product::Leases;
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use telemetry::Metrics;
 use tokio::net::UnixStream;
 use tokio::runtime::Handle;
@@ -30,6 +31,8 @@ pub struct Process {
     pub host: Arc<Host>,
     pub ledger: Arc<SwitchLedger>,
     pub codes: Arc<Mutex<PairingCodes>>,
+    /// The leases of the product port, while the node runs.
+    pub leases: Arc<Mutex<Weak<Leases>>>,
     /// Set when the process must end, with the reason.
     pub fatal: watch::Sender<Option<String>>,
     pub installation: Installation,
@@ -60,6 +63,7 @@ impl Process {
             ledger: Arc::new(SwitchLedger::new("this node has no data", metrics.commit_latency.clone())),
             metrics,
             codes: Arc::default(),
+            leases: Arc::default(),
             fatal: watch::Sender::default(),
             installation,
             restart: CancellationToken::new(),

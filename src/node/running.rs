@@ -180,6 +180,7 @@ impl Running {
             metrics: process.metrics.clone(),
             clock: clock.clone(),
         });
+        *process.leases.lock() = Arc::downgrade(&routers.leases);
         self.spawn(|_| routers.leases.watch());
         let from_cluster_ca = certificates::for_browsers(identity, config, &state, now)?;
         let ports = Ports {

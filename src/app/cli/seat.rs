@@ -9,8 +9,19 @@ use clap::Subcommand;
 use proto::admin::{FreeSeatRequest, InstanceRef, ListSeatsRequest, SeatsClient, VirtualAccountRef, WaitersClient};
 use std::process::ExitCode;
 
-const COLUMNS: &[&str] =
-    &["license", "instance", "account", "virtualAccount", "count", "since", "user", "borrowedUntil", "heldBackUntil"];
+const COLUMNS: &[&str] = &[
+    "license",
+    "instance",
+    "account",
+    "virtualAccount",
+    "count",
+    "since",
+    "user",
+    "borrowedUntil",
+    "heldBackUntil",
+    "idleSince",
+    "instanceId",
+];
 
 /// Manage floating seats, borrowed licenses, the queue, and allocation rules.
 #[derive(clap::Args, Debug)]
@@ -40,8 +51,9 @@ enum Verb {
     },
     /// Release the seats of an unresponsive product, or the licenses held back for a removed product.
     ///
-    /// A product that is still running can take its seats again. For licenses with a limit, the vendor sees how many
-    /// were released.
+    /// A hung product does not get the seats back by itself, and a job follows its --on-lost. If several products have
+    /// the same name, use id:ID with the instance ID from `licraft seat list`. For licenses with a limit, the vendor
+    /// sees how many were released.
     #[command(after_help = "Examples:\n  licraft seat free desk-7 'Operator Console' --yes")]
     Free {
         #[command(flatten)]

@@ -17,7 +17,7 @@ use pki::ca::Authority;
 use pki::passwords::Passwords;
 use pki::random;
 use pki::seal::Sealer;
-use product::{Files, ProductContext, Serving};
+use product::{Files, Leases, ProductContext, Serving};
 use proto::admin::accounts_server::AccountsServer;
 use proto::admin::admin_identities_server::AdminIdentitiesServer;
 use proto::admin::alerts_server::AlertsServer;
@@ -50,7 +50,7 @@ use proto::admin::users_server::UsersServer;
 use proto::admin::vendors_server::VendorsServer;
 use proto::admin::virtual_accounts_server::VirtualAccountsServer;
 use proto::admin::waiters_server::WaitersServer;
-use std::sync::{Arc, LazyLock};
+use std::sync::{Arc, LazyLock, Weak};
 use telemetry::Metrics;
 use tokio::sync::Semaphore;
 use tonic::Request;
@@ -97,6 +97,8 @@ pub struct Service {
     pub(super) pauses: Arc<crate::jobs::notices::Pauses>,
     /// See [`Self::show_own_alert`].
     pub(super) own_alert: Arc<parking_lot::Mutex<Option<license::Alert>>>,
+    /// See [`Self::with_leases`].
+    pub(super) leases: Arc<parking_lot::Mutex<Weak<Leases>>>,
     /// The host of this node, and the port of its pages.
     pub(super) pages: (Arc<str>, u16),
 }
@@ -123,6 +125,7 @@ impl Service {
             directory_cache: Arc::default(),
             pauses: Arc::default(),
             own_alert: Arc::default(),
+            leases: Arc::default(),
             pages: ("localhost".into(), 443),
         }
     }
@@ -136,6 +139,12 @@ impl Service {
     /// Lists an alert that only this node has, because the cluster cannot store it.
     pub fn show_own_alert(&self, alert: Option<license::Alert>) {
         *self.own_alert.lock() = alert;
+    }
+
+    /// Says where the node keeps its present leases, which alone know the idle seats.
+    #[must_use]
+    pub fn with_leases(self, leases: Arc<parking_lot::Mutex<Weak<Leases>>>) -> Self {
+        Self { leases, ..self }
     }
 
     /// All services. Each request must have a [`Caller`].

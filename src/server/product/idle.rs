@@ -1,9 +1,9 @@
-//! The seats that products report as idle, and those of them that waiters need. Only the active node's memory has
+//! The seats that products report as idle, and those of them that others need. Only the active node's memory has
 //! this. Each renewal repeats its report, so a failover loses nothing.
 
-use super::Code;
 use super::context::{ProductContext, Serving};
 use super::service::{Service, account_of};
+use super::{Code, Leases};
 use agent::renewal::{IdleSeats, idle_seats};
 use license::{Command, IdleSeat, InstanceId, MAX_LICENSES_PER_INSTANCE, State, UPKEEP};
 use net::Problem;
@@ -85,6 +85,14 @@ impl IdleReports {
             self.0.lock().insert(id, Report { number, at: Instant::now(), seats, chosen: Vec::new() })
         };
         last.filter(|last| last.number == number).map(|last| last.chosen).unwrap_or_default()
+    }
+}
+
+impl Leases {
+    /// The seats that products have reported as idle in their last renewal.
+    #[must_use]
+    pub fn idle_seats(&self, state: &State) -> Vec<IdleSeat> {
+        self.idle.current(state)
     }
 }
 

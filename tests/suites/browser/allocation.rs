@@ -401,4 +401,11 @@ fn an_idle_seat_goes_to_a_waiter(site: &Site<'_>) {
     site.says("event list", 0, "release idle seats");
     idle.ensure().unwrap();
     assert_eq!(site.json("seat list --license EDITOR").as_array().unwrap().len(), 2);
+
+    active.idle();
+    until("the report", || site.json("seat list --license EDITOR")[0]["idleSince"].is_string());
+    assert!(site.json("seat list --license EDITOR")[1]["idleSince"].is_null());
+    let job = format!("agent run --connection {connection} --license EDITOR=1 -- true");
+    until("a seat for a user who only retries", || site.run(&job).0 == 0);
+    assert_eq!([active.is_held(), idle.is_held()], [false, true]);
 }

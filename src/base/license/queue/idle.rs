@@ -1,4 +1,7 @@
-//! Chooses the idle seats that go to waiters. The product releases them itself, so no work runs without its seat.
+//! Chooses the idle seats that go to waiters and to denied users. The product releases them itself, so no work runs
+//! without its seat.
+
+mod denied;
 
 use super::{Demand, Turn};
 use crate::allocation::{AllocationRule, RuleKind};
@@ -34,17 +37,17 @@ impl State {
         pools.find_map(|id| self.rules(instance.va, id)?.period(RuleKind::IdleTimeout, instance))
     }
 
-    /// Whether the idle timeout of these seats has passed, and their license has a queue.
+    /// Whether the idle timeout of these seats has passed, and somebody waits for their license or was denied it.
     #[must_use]
     pub fn may_reclaim(&self, seat: &IdleSeat) -> bool {
         self.instance(seat.instance).is_some_and(|instance| {
-            self.is_awaited(instance.va, seat.license)
+            (self.is_awaited(instance.va, seat.license) || self.has_denied_users(instance.va, seat.license))
                 && instance.leases(seat.license)
                 && self.idle_timeout(instance, seat.license).is_some_and(|rule| rule.count <= seat.seconds)
         })
     }
 
-    /// The seats that waiters need in order to start now, those with the longest idle time first.
+    /// The seats that waiters and denied users need in order to start now, those with the longest idle time first.
     #[must_use]
     pub fn seats_to_reclaim(&self, mut idle: Vec<IdleSeat>, now: Millis) -> Vec<IdleSeat> {
         idle.sort_by_key(|seat| Reverse(seat.seconds));
@@ -62,24 +65,46 @@ impl State {
         let mut all_released = self.clone();
         candidates.iter().for_each(|seat| all_released.release(seat));
         let licenses: BTreeSet<_> = candidates.iter().flat_map(|seat| self.group(&seat.license)).copied().collect();
-        let demands = all_released.demands(va, licenses, u64::MAX).filter(|demand| all_released.is_free(demand));
+        let demands =
+            all_released.demands(va, licenses.clone(), u64::MAX).filter(|demand| all_released.is_free(demand));
         let mut released = self.clone();
         let mut chosen = Vec::new();
         for demand in demands.take(WAITERS_AT_ONCE).filter(|demand| all_released.serves(demand, now)) {
             let is_related =
                 |seat: &IdleSeat| demand.counts.iter().any(|(id, _)| self.group(id).contains(&seat.license));
-            while !released.serves(&demand, now) {
-                // The seat that completes a sufficient run is necessary. The next round tests those before it.
-                let mut trial = released.clone();
-                let mut completes = |seat: &IdleSeat| {
-                    trial.release(seat);
-                    trial.serves(&demand, now)
-                };
-                let Some(last) = candidates.iter().position(|seat| is_related(seat) && completes(seat)) else { break };
-                let seat = candidates.remove(last);
-                released.release(&seat);
-                chosen.push(seat);
-            }
+            chosen.extend(released.release_until(&mut candidates, is_related, |state| state.serves(&demand, now)));
+        }
+        // A denied user comes after the queue. Each takes its seats in the copies, so that the next one needs others.
+        for denied in self.denied_requests(va, &licenses, now) {
+            let Some(served) = all_released.after_retry(&denied, now) else { continue };
+            all_released = served;
+            let is_related = |seat: &IdleSeat| self.group(&denied.license.id).contains(&seat.license);
+            let is_enough = |state: &Self| state.after_retry(&denied, now).is_some();
+            chosen.extend(released.release_until(&mut candidates, is_related, is_enough));
+            released = released.after_retry(&denied, now).unwrap_or(released);
+        }
+        chosen
+    }
+
+    /// Releases the candidates that are necessary for `is_enough`, and returns them. Only for a copy.
+    fn release_until(
+        &mut self,
+        candidates: &mut Vec<IdleSeat>,
+        is_related: impl Fn(&IdleSeat) -> bool,
+        is_enough: impl Fn(&Self) -> bool,
+    ) -> Vec<IdleSeat> {
+        let mut chosen = Vec::new();
+        while !is_enough(self) {
+            // The seat that completes a sufficient run is necessary. The next round tests those before it.
+            let mut trial = self.clone();
+            let mut completes = |seat: &IdleSeat| {
+                trial.release(seat);
+                is_enough(&trial)
+            };
+            let Some(last) = candidates.iter().position(|seat| is_related(seat) && completes(seat)) else { break };
+            let seat = candidates.remove(last);
+            self.release(&seat);
+            chosen.push(seat);
         }
         chosen
     }

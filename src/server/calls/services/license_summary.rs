@@ -18,11 +18,16 @@ const SHOWN_RULES: usize = 50;
 impl proto::calls::LicenseSummaries for Service {
     async fn show(&self, request: Request<LicenseSummaryRequest>) -> Result<LicenseSummary, AdminError> {
         let (call, request) = Call::split(request)?;
-        Ok(self.aside(call, move |view| summary(view, request)).await?.1)
+        let idleness = self.idleness();
+        Ok(self.aside(call, move |view| summary(view, request, &idleness)).await?.1)
     }
 }
 
-fn summary(view: View<'_>, request: LicenseSummaryRequest) -> Result<LicenseSummary, AdminError> {
+fn summary(
+    view: View<'_>,
+    request: LicenseSummaryRequest,
+    idleness: &seats::Idleness,
+) -> Result<LicenseSummary, AdminError> {
     let state = view.state;
     let account = view.account_with(&request.account, &request.license)?;
     let license = view.license(account, &request.license)?;
@@ -51,7 +56,7 @@ fn summary(view: View<'_>, request: LicenseSummaryRequest) -> Result<LicenseSumm
         state.usage(vas.iter().map(|va| (*va, license.id)), (today + 1).saturating_sub(Requirement::DAYS)..=today);
     Ok(LicenseSummary {
         advice: Some(advice(&Advice::of(&scope, license))),
-        holders: holders.iter().take(SHOWN).filter_map(|one| seats::holder(state, one, license.id)).collect(),
+        holders: holders.iter().take(SHOWN).filter_map(|one| seats::holder(state, one, license.id, idleness)).collect(),
         holders_total: holders.len() as u64,
         queue: queue.waiters,
         queue_total: queue.total,

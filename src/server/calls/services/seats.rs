@@ -3,7 +3,7 @@
 use super::page;
 use crate::service::{Call, Service};
 use crate::view::{View, account_name, vendor_name};
-use license::{Action, Command, LicenseId, Place, SeatRule};
+use license::{Action, Command, InstanceId, LicenseId, Millis, Place, SeatRule};
 use net::{AdminError, Kind};
 use proto::admin::*;
 use proto::time;
@@ -11,12 +11,31 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::mem::take;
 use tonic::Request;
 
+/// How many seats of a license each instance has reported as idle, and since when all of these are idle.
+pub(super) type Idleness = BTreeMap<(InstanceId, LicenseId), (u64, Millis)>;
+
+impl Service {
+    pub(super) fn idleness(&self) -> Idleness {
+        let mut idleness = Idleness::new();
+        let Some(leases) = self.leases.lock().upgrade() else { return idleness };
+        let state = self.state();
+        let now = self.now();
+        for seat in leases.idle_seats(&state) {
+            let (count, since) = idleness.entry((seat.instance, seat.license)).or_default();
+            *count = count.saturating_add(seat.count);
+            *since = Millis(now.0.saturating_sub(seat.seconds.saturating_mul(1_000))).max(*since);
+        }
+        idleness
+    }
+}
+
 impl proto::calls::Seats for Service {
     async fn list(&self, request: Request<ListSeatsRequest>) -> Result<ListSeatsReply, AdminError> {
         let (call, asked) = Call::split(request)?;
         let state = self.state();
+        let idleness = self.idleness();
         // There can be as many as product instances.
-        let found = tokio::task::spawn_blocking(move || find(call.view(&state), asked)).await;
+        let found = tokio::task::spawn_blocking(move || find(call.view(&state), asked, &idleness)).await;
         found.map_err(|error| AdminError::new(Kind::Internal, error.to_string()))?
     }
 
@@ -106,7 +125,7 @@ pub(super) fn waiters(view: View<'_>, mut asked: ListSeatsRequest) -> Result<Lis
     Ok(ListWaitersReply { waiters, total })
 }
 
-fn find(view: View<'_>, mut asked: ListSeatsRequest) -> Result<ListSeatsReply, AdminError> {
+fn find(view: View<'_>, mut asked: ListSeatsRequest, idleness: &Idleness) -> Result<ListSeatsReply, AdminError> {
     let state = view.state;
     let (place, only) = chosen(view, &mut asked)?;
     let seen: BTreeMap<_, _> = view.virtual_accounts(Some(&place))?.into_iter().map(|seen| (seen.1.id, seen)).collect();
@@ -114,19 +133,25 @@ fn find(view: View<'_>, mut asked: ListSeatsRequest) -> Result<ListSeatsReply, A
     let holders = holders.into_iter().filter_map(|id| state.instance(id)).chain(state.unreturned());
     let held = holders.filter(|instance| seen.contains_key(&instance.va)).flat_map(|instance| {
         let seats = instance.seats.iter().filter(|seat| only.is_none_or(|only| only == seat.license));
-        seats.filter_map(|seat| holder(state, instance, seat.license))
+        seats.filter_map(|seat| holder(state, instance, seat.license, idleness))
     });
     let (seats, total) = page(held, &asked)?;
     Ok(ListSeatsReply { seats, total })
 }
 
 /// What an instance holds of a license, with or without a lease.
-pub(super) fn holder(state: &license::State, instance: &license::Instance, license: LicenseId) -> Option<Seat> {
+pub(super) fn holder(
+    state: &license::State,
+    instance: &license::Instance,
+    license: LicenseId,
+    idleness: &Idleness,
+) -> Option<Seat> {
     let va = state.virtual_account(instance.va)?;
     let seat = instance.seat(license);
     let until = seat.and_then(|seat| seat.until);
     let mut held_back = state.held_back_for(instance.certificate.key_hash);
     let held_back = held_back.any(|kept| (kept.instance, kept.license) == (instance.id, license));
+    let idle = idleness.get(&(instance.id, license));
     Some(Seat {
         license: state.license(license)?.name.clone(),
         license_id: license.0,
@@ -142,6 +167,8 @@ pub(super) fn holder(state: &license::State, instance: &license::Instance, licen
         held_back_until: time(until.filter(|_| held_back)),
         user: instance.name_for(SeatRule::Cap).to_owned(),
         label: instance.name_for(SeatRule::Reservation).to_owned(),
+        idle_count: idle.map_or(0, |(count, _)| instance.count(license).min(*count)),
+        idle_since: time(idle.map(|(_, since)| *since)),
         removed: state.instance(instance.id).is_none(),
         host: instance.host().unwrap_or_default().to_owned(),
     })

@@ -104,8 +104,9 @@ pub fn holder(scope: &Scope<'_>, seat: &Seat, may: bool) -> Row {
         link(&seat.instance, format!("{}/{}", instances::HREF, seat.instance_id))
     };
     let until = |words, at: Option<_>| at.map(|_| Cell::from(words).and(when(&at)));
-    let since = Cell::from(when(&seat.since))
-        .below(until("borrowed until", seat.borrowed_until).or(until("held back until", seat.held_back_until)));
+    let away = until("borrowed until", seat.borrowed_until).or(until("held back until", seat.held_back_until));
+    let idle = if seat.idle_count < seat.count { "partly idle since" } else { "idle since" };
+    let since = Cell::from(when(&seat.since)).below(away.or(until(idle, seat.idle_since)));
     let cells = cells![
         holder,
         link(&seat.license, format!("/licenses/{}", seat.license_id)),
@@ -173,7 +174,9 @@ async fn confirm(
     );
     let next = match removed {
         Some(_) => "The product was removed, but does not know it. Make sure that it no longer runs.",
-        None => "If the product still runs, it learns this at its next renewal, and can take a free seat again.",
+        None => {
+            "If the product still runs, it learns this at its next renewal, and does not get the seat back by itself."
+        }
     };
     let told = if license.policy.over_use == OverUse::Allow { "" } else { " The vendor sees how many were freed." };
     Confirm::new(frame(&state, &viewer, HREF, "Free seat"), "Free seat", &[&(what + told), next], HREF).page()

@@ -176,3 +176,116 @@ fn only_the_longest_idle_seats_that_a_waiter_needs_are_reclaimed() {
     assert_eq!(chosen(&farm, [90, 70, 80]), [80, 90]);
     assert_eq!(chosen(&farm, [90, 10, 10]), [0; 0]);
 }
+
+#[test]
+fn each_denied_user_gets_one_idle_seat_until_the_demand_expires() {
+    let mut farm = Farm::with([3, 1, 1], OverUse::Refuse);
+    farm.allocate(ALL, IdleTimeout, &RuleTarget::Everyone, Some(60));
+    (0..3).for_each(|n| _ = farm.ask_as(n, 1, "ann"));
+    let chosen = |farm: &Farm| {
+        let idle = (0..3).map(|n| IdleSeat::new(farm.products[n], farm.license(0).id, 1, 70 + n as u64)).collect();
+        Vec::from_iter(
+            farm.server.state.seats_to_reclaim(idle, Millis(farm.server.now)).iter().map(|seat| seat.seconds),
+        )
+    };
+    farm.ask_as(5, 4, "joe");
+    assert_eq!(chosen(&farm), [0; 0], "no release is enough for this request");
+    farm.ask_as(3, 1, "bob");
+    assert_eq!(chosen(&farm), [72]);
+    farm.ask_as(4, 1, "eve");
+    farm.run(Command::RemoveInstance { instance: farm.products[4] });
+    assert_eq!(chosen(&farm), [72, 71], "a user counts after the denied program has ended");
+    farm.server.now += Millis::HOUR;
+    assert_eq!(chosen(&farm), [0; 0]);
+}
+
+/// The only seat of the first product is freed. Returns what its request gets, with or without the seat in `seats`.
+fn freed_and_requested(version: u64, believes_in_seat: bool) -> (Farm, Response) {
+    let mut farm = Farm::empty(version, 2);
+    farm.buy([1, 1, 1], OverUse::Refuse);
+    farm.request(0, [1, 1, 0], once("ann"), false);
+    assert_eq!(farm.run(Command::FreeSeat { instance: farm.products[0], license: farm.license(0).id }), Outcome::Done);
+    let seats = Some(Vec::from_iter(believes_in_seat.then(|| ("A".to_owned(), 1))));
+    let response = farm.request(0, [1, 1, 0], Sender { seats, ..once("ann") }, false);
+    (farm, response)
+}
+
+#[test]
+fn a_freed_seat_returns_only_after_a_release_or_a_restart() {
+    let (mut farm, response) = freed_and_requested(DATA_VERSION, true);
+    assert_eq!((response.held, response.denials[0].map(|denial| denial.as_str())), ([0, 1, 0], Some("seat-freed")));
+    for _ in 0..5 {
+        farm.server.now += Millis::MINUTE;
+        assert_eq!(farm.wait_as(0, [1, 1, 0], "ann").held, [0, 1, 0]);
+    }
+    assert_eq!((farm.pool(0).unwrap().unmet, farm.position(0)), (0, None));
+    assert_eq!(farm.clone().ask_as(1, 1, "bob").0, 1);
+
+    let mut later = farm.clone();
+    later.server.now += 3 * Millis::MINUTE;
+    assert_eq!(later.ask_as(0, 1, "ann").0, 1, "it had stopped asking");
+    farm.ask_as(0, 0, "ann");
+    assert_eq!(farm.ask_as(0, 1, "ann").0, 1, "it has released the license");
+    assert_eq!(freed_and_requested(DATA_VERSION, false).1.held, [1, 1, 0], "it had crashed");
+    assert_eq!(freed_and_requested(9, true).1.held, [1, 1, 0]);
+}
+
+/// The first license is counted by user.
+fn counted_by_user(version: u64, quantity: u64) -> Farm {
+    let mut farm = Farm::empty(version, 5);
+    let mut sold = Vec::from_iter((0..LICENSES).map(|n| seat(n, quantity, OverUse::Refuse)));
+    sold[0].policy.counted_by = CountedBy::User;
+    farm.sell(sold);
+    farm
+}
+
+#[test]
+fn a_second_window_on_one_seat_leaves_the_reservation_to_the_group() {
+    let mut farm = counted_by_user(9, 3);
+    let design = farm.group("design", &[(User, "ann"), (User, "bob")]);
+    farm.allocate(0, Reserve, &design, Some(2));
+    (0..2).for_each(|n| _ = farm.ask_as(n, 1, "ann"));
+    assert_eq!(farm.held_under_rules(), [2]);
+    farm.run(Command::UseDataVersion { version: 10 });
+    assert_eq!(farm.held_under_rules(), [1]);
+    let held = [(2, "eve"), (3, "joe"), (4, "bob")].map(|(n, name)| farm.ask_as(n, 1, name).0);
+    assert_eq!(held, [1, 0, 1]);
+}
+
+/// By Hall's theorem, the unused seats are the most by which a set of reservations exceeds the seats of its products.
+#[test]
+fn reservations_count_shared_seats_as_the_pool_does() {
+    const NAMES: [&str; 2] = ["ann", "bob"];
+    let targets = [user("ann"), user("bob"), RuleTarget::Label("ann".into()), RuleTarget::Label("bob".into())];
+    let mut farm = counted_by_user(DATA_VERSION, 30);
+    let mut reserved = [0_u64; 4];
+    // The user, the label and the count of each product.
+    let mut products = [(0, 0, 0_u64); 5];
+    let mut random = 1_u64;
+    let mut below = |end: usize| {
+        random = random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+        (random >> 33) as usize % end
+    };
+    for step in 0..150 {
+        if below(6) == 0 {
+            let rule = below(4);
+            reserved[rule] = 1 + below(3) as u64;
+            assert_eq!(farm.allocate(0, Reserve, &targets[rule], Some(reserved[rule])), Outcome::Done);
+        } else {
+            let n = below(5);
+            products[n] = (below(2), below(2), below(4) as u64);
+            let (user, label, count) = products[n];
+            let sender = Sender { label: NAMES[label].into(), ..once(NAMES[user]) };
+            assert_eq!(farm.request(n, [count, 0, 0], sender, false).held[0], count);
+        }
+        let excess = |set: usize| {
+            let is_chosen = |rule: usize| (set >> rule) & 1 == 1 && reserved[rule] > 0;
+            let matching = || products.iter().filter(|(user, label, _)| is_chosen(*user) || is_chosen(2 + label));
+            let seats = |user: usize| matching().filter(|product| product.0 == user).map(|product| product.2).max();
+            let total: u64 = (0..4).filter(|rule| is_chosen(*rule)).map(|rule| reserved[rule]).sum();
+            total.saturating_sub((0..2).filter_map(seats).sum())
+        };
+        let unused = farm.server.state.reserved_unused(farm.server.vas[0], farm.license(0).id);
+        assert_eq!(Some(unused), (0..16).map(excess).max(), "step {step}: {reserved:?}, {products:?}");
+    }
+}

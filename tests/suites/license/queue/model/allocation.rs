@@ -1,7 +1,8 @@
 //! The model's steps for groups and rules. Never: a seat is borrowed against a rule, a half-done change ends a wait, or
-//! a seat is reclaimed that no waiter gets. Eventually: idle seats go to the first waiter if they suffice.
+//! a seat is reclaimed that nobody gets. Eventually: idle seats go to the first waiter if they suffice, and without a
+//! queue to a denied user.
 
-use super::super::oracle::{ALL, GROUPS, Kind, LICENSES, NAMES, Site, Target};
+use super::super::oracle::{ALL, GROUPS, Kind, LICENSES, NAMES, Site, Target, Wish};
 use super::{Checked, How, PRODUCTS, Run, never};
 use license::*;
 use std::array::from_fn;
@@ -199,9 +200,27 @@ impl Run {
         Ok(())
     }
 
+    /// What products were denied and still lack, each with whether it is a shortage and the product still asks.
+    fn denied_wishes(&self) -> Vec<(Wish, bool)> {
+        let mut wishes = Vec::new();
+        for demand in self.farm.server.state.all_unmet_demands() {
+            let product = self.farm.products.iter().position(|id| *id == demand.instance).unwrap();
+            let license = (0..LICENSES).find(|license| Some(self.farm.license_id(*license)) == demand.license).unwrap();
+            let is_current = demand.expires.is_some_and(|expires| self.farm.server.now < expires.0);
+            if demand.requested > self.site.products[product].held[license] {
+                let counts = from_fn(|n| if n == license { demand.requested } else { 0 });
+                let is_retried = demand.is_standing && is_current && demand.reason.is_shortage();
+                wishes.push((Wish { arrival: 0, product, counts }, is_retried));
+            }
+        }
+        wishes
+    }
+
     /// Some holders report that they are idle, and release what the server chooses.
     pub(super) fn reclaim_idle_seats(&mut self) -> Checked {
         self.settle()?;
+        let denied = self.denied_wishes();
+        let had_queue = !self.site.queue.is_empty();
         let mut reports = Vec::new();
         let mut without_overdue = self.site.clone();
         for (n, license) in (0..PRODUCTS).flat_map(|n| (0..LICENSES).map(move |license| (n, license))) {
@@ -234,7 +253,17 @@ impl Run {
             wanted[license] = 0;
             self.request(n, wanted, How::Once)?;
         }
-        never(!chosen.is_empty() && called(self).is_empty(), "a seat is reclaimed that no waiter gets")?;
+        // The oracle knows no overage, which a retry may get.
+        let allows_overage = |wish: &Wish| wish.counts[2] > 0 && self.over_use[2] != OverUse::Refuse;
+        let serves_denied = denied.iter().any(|(wish, _)| allows_overage(wish) || self.site.fits(wish));
+        let serves_nobody = called(self).is_empty() && !serves_denied;
+        never(!chosen.is_empty() && serves_nobody, "a seat is reclaimed that nobody gets")?;
+        let could_start = |(wish, is_retried): &(Wish, bool)| {
+            let has_borrowed = self.site.products[wish.product].borrowed.contains(&true);
+            *is_retried && !has_borrowed && wish.counts[2] == 0 && without_overdue.fits(wish)
+        };
+        let is_plain = !had_queue && !self.site.second_covers_first;
+        never(is_plain && !serves_denied && denied.iter().any(could_start), "idle seats stay from a denied user")?;
         let first = self.site.queue.first().filter(|first| without_overdue.fits(first));
         never(first.is_some_and(|first| !called(self).contains(&first.product)), "idle seats stay from a waiter")
     }
