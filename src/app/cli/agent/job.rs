@@ -1,5 +1,6 @@
 //! `licraft agent run -- COMMAND`: holds licenses while a program runs. Standard output belongs to the program.
 
+mod borrowing;
 mod inheritance;
 mod privacy;
 mod seats;
@@ -201,7 +202,7 @@ impl Args {
             let left = self.wait_limit().map(|limit| limit.saturating_sub(begun.elapsed()));
             let result = tokio::select! {
                 exit = caller.cancellation() => return exit.map(Ok),
-                result = self.take(agent, left) => result,
+                result = self.take_and_borrow(agent, left) => result,
             };
             if let Err(no_seats) = result {
                 return Ok(Err(no_seats));
