@@ -122,7 +122,8 @@ impl State {
         self.data_version() >= 10
     }
 
-    /// Whether all nodes leave a freed seat to others, and count denied users as waiting for an idle seat.
+    /// Whether all nodes leave a freed seat to others, count denied users as waiting for an idle seat, and count a
+    /// shared seat once in a reservation.
     #[must_use]
     pub fn has_freed_seats(&self) -> bool {
         self.data_version() >= 10
