@@ -3,7 +3,6 @@
 pub mod certificates;
 mod commands;
 mod groups;
-mod memory;
 pub mod resave;
 mod whole;
 mod worst;

@@ -1,7 +1,7 @@
 //! Each file reader gets its worst shapes at its size limit, under a cap on memory. A reader with quadratic time would
 //! need hours for them.
 
-use super::memory::peak_of;
+use fixtures::memory::{Counting, peak_of};
 use licraft::central::admin::{Caller, ShopRequest};
 use licraft::central::document::{Der, Unverified};
 use licraft::central::import::{Import, Reading};
@@ -9,6 +9,9 @@ use licraft::central::{Service, document};
 use licraft::license::MemberKind;
 use licraft::machine::wall_clock;
 use rules::{MAX_FILE, RuleFile, flexnet, members};
+
+#[global_allocator]
+static ALLOCATOR: Counting = Counting;
 
 /// Half of the memory of the smallest node.
 const CAP_MIB: isize = 256;
