@@ -7,8 +7,8 @@ use fixtures::rig::{authorize, complete, entitlement, perpetual};
 use license::*;
 
 pub fn requests() -> Vec<Requests> {
-    let mut all =
-        vec![bridged(10).0, super::version_9::shortages(10).0, ended(), private(), holds(), external_groups()];
+    let mut all = vec![bridged(10).0, super::version_9::shortages(10).0, ended(), private(), holds()];
+    all.extend([external_groups(), freed()]);
     all.extend(super::version_10_restore::requests());
     all
 }
@@ -134,5 +134,31 @@ fn external_groups() -> Requests {
     let group = server.state.allocation_group_by_name(va, "staff").unwrap();
     assert_eq!(group.external, [MemberKind::Host]);
     assert_eq!(Vec::from_iter(server.state.group_members(group.id).map(|member| &member.value)), ["lab-*"]);
+    server.requests
+}
+
+/// An administrator frees a seat of a user with a reservation. The product retries, releases it, and gets it again.
+fn freed() -> Requests {
+    let mut server = Server::after(pinned(9).pop().unwrap());
+    server.run(Command::UseDataVersion { version: 10 });
+    let Instance { id: instance, va, .. } = *server.state.instances(None).find(|product| !product.ephemeral).unwrap();
+    let account = server.state.virtual_account(va).unwrap().account;
+    let policy =
+        Policy { over_use: OverUse::Refuse, lease_seconds: 60, counted_by: CountedBy::User, ..Policy::default() };
+    let Outcome::SyncBegun { seq } = server.run(Command::BeginSync { account }) else { panic!() };
+    server.run(complete(account, seq, vec![Entitlement { policy, ..entitlement("FREED", vec![perpetual(4)]) }]));
+    let license = server.state.license_by_tag(account, "FREED").unwrap().id;
+    server.run(Command::SetSeatRule { va, license, rule: SeatRule::Reservation, name: "night".into(), count: Some(2) });
+    let request = |server: &mut Server, count| {
+        let number = server.state.instance(instance).unwrap().number() + 1;
+        let seats = Some(vec![("FREED".to_owned(), 1)]);
+        let sender = Sender { user: "ann".into(), label: "night".into(), seats, ..Sender::default() };
+        let action = authorize(&[("FREED", count)]);
+        server.run(Command::Numbered { instance, number, digest: [9; 32], action, sender });
+        server.state.instance(instance).unwrap().count(license)
+    };
+    assert_eq!(request(&mut server, 1), 1);
+    assert_eq!(server.run(Command::FreeSeat { instance, license }), Outcome::Done);
+    assert_eq!([1, 1, 0, 1].map(|count| request(&mut server, count)), [0, 0, 0, 1]);
     server.requests
 }
