@@ -117,7 +117,7 @@ pub use pools::{
     UsageDay, UsageHistory, UsageTotal,
 };
 pub use previews::{
-    AffectedProduct, Allowance, EntitlementChange, Explanation, Finding, Hindrance, Inquiry, RulePreview,
+    AffectedProduct, Allowance, EntitlementChange, Explanation, Finding, Hindrance, IdleSeat, Inquiry, RulePreview,
 };
 pub use privacy::{ERASED_PER_COMMAND, NAME_RETENTION_DAYS, NameSweep, PastKey, PastTable, Trace, UserTraces};
 pub use products::{
@@ -127,7 +127,7 @@ pub use products::{
     REVOKED_BLOCK, REVOKED_BLOCKS_PER_APPLY, Readmitted, Registered, Revocation, RevocationList, RevocationReason,
     RevokedBlock, Sender, Udi,
 };
-pub use queue::{IdleSeat, MAX_WAITERS, PLACE_SECONDS, PastWait, SeparateWait, WaitPart, Waiter};
+pub use queue::{MAX_WAITERS, PLACE_SECONDS, PastWait, SeparateWait, WaitPart, Waiter};
 pub use requests::{Authorization, InstanceAction, LicenseStatus};
 pub use rotation::{RESEALED_PER_COMMAND, Resealed, SealedPlace};
 pub use seats::{

@@ -1,5 +1,5 @@
-use super::*;
-use crate::basics::InstanceId;
+use super::{Demands, Stage, UnmetDemand};
+use crate::basics::{Denial, InstanceId, Millis, VirtualAccountId};
 
 fn demand(requester: &str, tag: &str, expires: u64, is_standing: bool) -> UnmetDemand {
     UnmetDemand {

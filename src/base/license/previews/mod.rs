@@ -1,15 +1,18 @@
-//! What would happen: to a request, a rule file, a response of central, or the deletion of an account. A preview runs
-//! the real effects on a copy of the state wherever it can, so that it cannot differ from them. Copies are cheap.
+//! What would happen: to a request, a rule file, a response of central, the release of idle seats, or the deletion of an
+//! account. A preview runs the real effects on a copy of the state wherever it can, so that it cannot differ from them.
+//! Copies are cheap.
 
 mod allowance;
 mod deletion;
 mod explain;
 mod impact;
+mod reclaim;
 
 pub use allowance::Allowance;
 pub use deletion::{Finding, Hindrance};
 pub use explain::{Explanation, Inquiry};
 pub use impact::{AffectedProduct, RulePreview};
+pub use reclaim::IdleSeat;
 
 use crate::basics::{AccountId, Millis, Refusal};
 use crate::command::{Command, Request, Stamp};

@@ -9,7 +9,6 @@ mod add_ons;
 mod apply;
 mod forecast;
 mod holdings;
-mod idle;
 mod limits;
 mod plan;
 mod ranks;
@@ -17,11 +16,11 @@ mod records;
 mod turn;
 
 pub(crate) use holdings::Holdings;
-pub use idle::IdleSeat;
 pub use limits::{MAX_WAITERS, PLACE_SECONDS};
 pub use records::{PastWait, SeparateWait, WaitPart, Waiter};
 pub(crate) use turn::{Admission, Turn};
 
+use crate::allocation::{AllocationRule, RuleKind};
 use crate::basics::{InstanceId, LicenseId, Millis, VirtualAccountId};
 use crate::products::Instance;
 use crate::state::State;
@@ -114,6 +113,11 @@ impl State {
         }
         let Some(&Waiter { ticket, since, ref counts, .. }) = self.waiter(id) else { return Vec::new() };
         counts.iter().map(|&(license, count)| WaitPart { license, count, ticket, since }).collect()
+    }
+
+    pub(crate) fn idle_timeout(&self, instance: &Instance, license: LicenseId) -> Option<&AllocationRule> {
+        let mut pools = self.supplying(instance, license, 0);
+        pools.find_map(|id| self.rules(instance.va, id)?.period(RuleKind::IdleTimeout, instance))
     }
 
     pub(crate) fn demands_of(&self, id: InstanceId) -> SmallVec<[Demand<'_>; 1]> {

@@ -3,10 +3,8 @@
 
 mod denied;
 
-use super::{Demand, Turn};
-use crate::allocation::{AllocationRule, RuleKind};
 use crate::basics::{Denial, InstanceId, LicenseId, Millis, VirtualAccountId};
-use crate::products::Instance;
+use crate::queue::{Demand, Turn};
 use crate::state::{Apply, Changes, State, UPKEEP};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -32,11 +30,6 @@ impl IdleSeat {
 }
 
 impl State {
-    pub(crate) fn idle_timeout(&self, instance: &Instance, license: LicenseId) -> Option<&AllocationRule> {
-        let mut pools = self.supplying(instance, license, 0);
-        pools.find_map(|id| self.rules(instance.va, id)?.period(RuleKind::IdleTimeout, instance))
-    }
-
     /// Whether the idle timeout of these seats has passed, and somebody waits for their license or was denied it.
     #[must_use]
     pub fn may_reclaim(&self, seat: &IdleSeat) -> bool {
