@@ -7,7 +7,7 @@ fn seats_stay_with_running_products_through_a_failover() {
     let mut cluster = Cluster::deployed(VIP);
     cluster.licensed();
     let order = "central entitle --smart-account Corp --virtual-account TEST-1 --license BASE --name Base --quantity 2 \
-                 --over-use refuse --lease 15 --attribute edition=pro";
+                 --over-use refuse --lease 15 --borrow 7 --attribute edition=pro";
     cluster.central(&order.split(' ').collect::<Vec<_>>());
     cluster.run(PRIMARY, &["sync", "now", "--account", "TEST-1"]);
     assert!(cluster.run(PRIMARY, &["license", "show", "BASE"]).contains("edition=pro"));
@@ -38,6 +38,14 @@ fn seats_stay_with_running_products_through_a_failover() {
     cluster.run(SECONDARY, &["seat", "free", "waits", "Base", "--yes"]);
     assert_eq!(holders(&cluster), [""; 0]);
     assert!(!cluster.run(SECONDARY, &["alert", "list"]).to_lowercase().contains("duplicate"));
+
+    cluster.register("travels");
+    let job = ["--timeout", "5", "--license", "BASE=1", "--", "true"];
+    let before_trip = cluster.agent_command("travels", "run", &job).env("LICRAFT_BORROW", "3").output().unwrap();
+    assert!(String::from_utf8_lossy(&before_trip.stderr).contains("BASE is borrowed until"), "{before_trip:?}");
+    cluster.kill(SECONDARY);
+    let on_trip = cluster.try_agent("travels", "run", &job);
+    assert!(on_trip.status.success(), "{on_trip:?}");
 }
 
 #[test]

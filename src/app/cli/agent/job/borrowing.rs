@@ -10,12 +10,13 @@ use std::time::Duration;
 impl Args {
     /// Takes the seats, and then borrows them if the user has asked for that. After a denial, the lease goes on.
     pub(super) async fn take_and_borrow(&self, agent: &Agent, limit: Option<Duration>) -> Result<(), NoSeats> {
-        let Some(days) = days_from_environment()? else { return self.take(agent, limit).await };
+        let days = days_from_environment()?;
         // Borrowed licenses must work offline.
         if self.has_borrowed(&agent.status()) {
             return Ok(());
         }
         self.take(agent, limit).await?;
+        let Some(days) = days else { return Ok(()) };
         let uses_job_seats = self.token.is_some() || agent.client().not_inherited(&self.licenses) != self.licenses;
         if let Some(obstacle) = obstacle(&agent.status(), uses_job_seats) {
             say(obstacle);
@@ -30,6 +31,6 @@ impl Args {
         let is_borrowed = |wanted: &LicenseCount| {
             status.licenses.iter().any(|held| held.tag == wanted.tag && held.borrowed_until.is_some())
         };
-        self.granted(status) && self.licenses.iter().all(is_borrowed)
+        !self.licenses.is_empty() && self.granted(status) && self.licenses.iter().all(is_borrowed)
     }
 }
