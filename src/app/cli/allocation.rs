@@ -269,7 +269,7 @@ fn confirmation(request: &SetAllocationRuleRequest, rule: Option<&SeatRule>) -> 
         }
         (SeatRuleKind::AllowBorrow, false) => " Only requests that match such a rule can borrow this license.",
         (SeatRuleKind::IdleTimeout, false) => {
-            " It applies to products that report being idle, while another one waits."
+            " It applies to products that report being idle, while another one waits or was denied."
         }
         _ if rule.target() == RuleTarget::Label => " It applies to products that send this label.",
         _ => " Products keep what they already have.",
