@@ -2,13 +2,16 @@
 //! 7.2.2). Signatures and digests are made and checked over the sent bytes, which may have fields of a newer version.
 
 mod body;
+mod invitation;
 mod owner;
+mod pasted;
 mod recovery;
 mod refusal;
 mod terms;
 mod vendor_string;
 
 pub use body::*;
+pub use invitation::{Invitation, InvitationError};
 pub use owner::{Owner, WithOwner};
 pub use recovery::{AccountClaim, Reconnection, Recovery};
 pub use refusal::RefusalReason;

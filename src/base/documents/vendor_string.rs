@@ -1,14 +1,11 @@
 //! One string with all that a server needs to know about a vendor.
 
-use base64::Engine;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD as B64;
-use pki::{ca, sha256};
+use crate::pasted;
+use pki::ca;
 use std::fmt;
 use std::str::FromStr;
 
-const SCHEME: &str = "licraft+vendor://";
-/// The bytes of the root's SHA-256 that follow it. A certificate with a changed character can still be parsed.
-const CHECKSUM: usize = 4;
+pub(crate) const SCHEME: &str = "licraft+vendor://";
 
 /// A vendor string: `licraft+vendor://HOST:PORT/ROOT`. It is no secret. It contains the root itself, so it also works
 /// on an air-gapped server.
@@ -30,9 +27,7 @@ impl VendorString {
 
 impl fmt::Display for VendorString {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let place = self.url.split_once("://").map_or(&*self.url, |(_, place)| place);
-        let root = B64.encode([&self.root, &sha256(&self.root)[..CHECKSUM]].concat());
-        write!(formatter, "{SCHEME}{place}/{root}")
+        formatter.write_str(&pasted::write(SCHEME, pasted::place(&self.url), &self.root))
     }
 }
 
@@ -41,20 +36,10 @@ impl FromStr for VendorString {
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         const DAMAGED: &str = "it is incomplete, or a character was changed";
-        let text = input::typed::token(text);
-        // Mail programs put angle brackets around a URL, and a sentence may end after it.
-        let text = text.trim_matches(['<', '>', '.']);
-        let rest = match text.split_at_checked(SCHEME.len()) {
-            Some((scheme, rest)) if scheme.eq_ignore_ascii_case(SCHEME) => rest,
-            _ => return Err("it does not start with licraft+vendor://"),
-        };
-        let (place, encoded) = rest.rsplit_once('/').ok_or(DAMAGED)?;
-        let bytes = B64.decode(encoded).map_err(|_| DAMAGED)?;
-        let (root, checksum) = bytes.split_last_chunk::<CHECKSUM>().ok_or(DAMAGED)?;
-        if !sha256(root).starts_with(checksum) || ca::certificate_key(root).is_err() {
-            return Err(DAMAGED);
-        }
-        Ok(Self::new(&format!("https://{place}"), root))
+        let rest = pasted::after_scheme(SCHEME, text).ok_or("it does not start with licraft+vendor://")?;
+        let (place, root) = pasted::read(&rest).ok_or(DAMAGED)?;
+        ca::certificate_key(&root).map_err(|_| DAMAGED)?;
+        Ok(Self::new(&format!("https://{place}"), &root))
     }
 }
 
