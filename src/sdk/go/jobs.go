@@ -18,6 +18,7 @@ func (a *Agent) prepareRegistration(ctx context.Context, token string) error {
 		if err := r.validate(); err != nil || a.state.Instance != "" || a.state.Registering != nil {
 			return err
 		}
+		a.restoreCA()
 		a.state.Registering, a.jobToken = r, token
 		return nil
 	})

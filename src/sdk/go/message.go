@@ -211,6 +211,7 @@ type answer struct {
 	Acknowledged   []int64
 	NextReport     int64 `json:"next_report"`
 	Meters         []Meter
+	CAUpdate       *caUpdate `json:"tls_ca"`
 	owner
 	grant
 
@@ -261,7 +262,7 @@ func understood(name string) bool {
 	case "borrow", "chain", "proof", "reports", "seats", "type", "protocol", "request", "time", "can", "must_understand",
 		"ignored", "instance", "number", "repeated", "account", "virtual_account", "export_controlled", "certificate",
 		"status", "licenses", "authorized", "next_contact", "expires", "enforce_from", "refused", "link", "seat_key",
-		"code", "title", "detail", "acknowledged", "waiting", "next_report", "meters", "place":
+		"code", "title", "detail", "acknowledged", "waiting", "next_report", "meters", "place", "tls_ca":
 		return true
 	}
 	return false

@@ -219,6 +219,7 @@ func (a *Agent) begin(r *request) error {
 		if a.config.Ephemeral {
 			a.jobToken = r.Token
 		}
+		a.restoreCA()
 		s.Registering, s.Files = r, nil
 		if err := a.commit(); err != nil {
 			return err

@@ -26,6 +26,7 @@ type state struct {
 	Usage       usage
 	Release     release     // That of the process that has started first.
 	Connection  *connection `json:",omitempty"` // The server that was last used.
+	LearnedCA   *learnedCA  `json:",omitempty"` // Nil while the setting itself is trusted.
 	Login       string      `json:",omitempty"` // The user of the processes that have none configured.
 	// No process has had a host name to send, so the server has none to forget. Older agents have not recorded this.
 	NeverHadHost bool `json:",omitempty"`

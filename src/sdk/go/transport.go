@@ -62,11 +62,12 @@ func (a *Agent) newPool(s *server, isForTime bool) *pool {
 		chain := connection.PeerCertificates
 		a.mu.Lock()
 		at := a.now()
+		trusted := a.trustedCAs()
 		if p.isForTime {
 			p.chain, at = chain, most(latestStart(chain), a.state.Newest)
 		}
 		a.mu.Unlock()
-		return a.verifyTLS(s.host, chain, at)
+		return trusted.verifyTLS(s.host, chain, at)
 	}
 	p.Transport = &http.Transport{
 		Proxy: http.ProxyURL(s.proxy), DisableCompression: true, TLSHandshakeTimeout: attemptTimeout,
@@ -84,10 +85,10 @@ func (a *Agent) replacePool(s *server, isForTime bool) {
 	s.kept = a.newPool(s, isForTime)
 }
 
-func (a *Agent) verifyTLS(host string, chain []*x509.Certificate, at int64) error {
+func (trusted anchors) verifyTLS(host string, chain []*x509.Certificate, at int64) error {
 	err := chain[0].VerifyHostname(host)
 	if err == nil {
-		_, err = a.ca.path(chain, at, x509.ExtKeyUsageServerAuth)
+		_, err = trusted.path(chain, at, x509.ExtKeyUsageServerAuth)
 	}
 	if err == nil || errors.Is(err, errDates) {
 		return err
@@ -185,7 +186,7 @@ func (a *Agent) askTime(ctx context.Context, token string, key ed25519.PrivateKe
 		return err
 	}
 	// The connection stays only if a new one with its chain would be accepted now. Otherwise a new one reports the error.
-	if a.verifyTLS(s.host, s.kept.chain, a.now()) == nil {
+	if a.trustedCAs().verifyTLS(s.host, s.kept.chain, a.now()) == nil {
 		s.kept.isForTime = false
 	} else {
 		a.replacePool(s, false)

@@ -7,7 +7,6 @@ import (
 	"crypto/elliptic"
 	"crypto/sha256"
 	"crypto/x509"
-	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -23,7 +22,7 @@ var (
 )
 
 // anchors are trusted certificates by fingerprint. The value is nil if only the fingerprint is known.
-type anchors map[[sha256.Size]byte]*x509.Certificate
+type anchors map[fingerprint]*x509.Certificate
 
 func parseAnchors(text string) (anchors, error) {
 	found := anchors{}
@@ -42,11 +41,11 @@ func parseAnchors(text string) (anchors, error) {
 		return found, nil
 	}
 	for _, part := range strings.Split(text, ",") {
-		sum, err := hex.DecodeString(fingerprintDigits(part))
-		if err != nil || len(sum) != sha256.Size {
+		var sum fingerprint
+		if sum.UnmarshalText([]byte(part)) != nil {
 			return nil, errors.New("it is neither PEM nor fingerprints of 64 hexadecimal digits")
 		}
-		found[*(*[sha256.Size]byte)(sum)] = nil
+		found[sum] = nil
 	}
 	return found, nil
 }
@@ -294,6 +293,9 @@ func (a *Agent) check(body []byte, r *request, hash string, withToken bool) (*an
 			return nil, fmt.Errorf("it needs a newer product, which knows %q", name)
 		}
 	}
+	if ans.CAUpdate != nil && ans.CAUpdate.Current == nil {
+		return nil, errors.New("its tls_ca names no current CA")
+	}
 	if ans.Type == "registered" || ans.Type == "id-renewed" {
 		id, err := x509.ParseCertificate(ans.Certificate)
 		if err != nil {
@@ -319,6 +321,7 @@ func (a *Agent) learn(ans *answer) error {
 	if s.AccountURI == "" || s.AccountURI == ans.from.AccountURI {
 		s.Chain = ans.from.Chain
 	}
+	a.learnCA(ans.CAUpdate)
 	for _, name := range ans.Ignored {
 		// An older server ignores these. It has no rule that needs them, or gets them in a request of their own.
 		isOptional := name == "software_version" || name == "release_date" || name == "host" || name == "authorize"

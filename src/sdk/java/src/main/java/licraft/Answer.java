@@ -17,6 +17,7 @@ record Answer(Json body, List<String> chain, String account, Jws jws, Map<String
     private static final Map<String, String> EXPECTED = Map.of("register", "registered", "authorize", "authorized",
             "renew-authorization", "authorized", "renew-id", "id-renewed", "deregister", "deregistered",
             "report", "reported", "time", "time");
+    private static final String COMMON_MEMBERS = "type protocol request time can must_understand ignored tls_ca";
     private static final Map<String, String> MEMBERS = Map.of(
             "registered", "instance number repeated account virtual_account export_controlled certificate",
             "authorized", "instance number account virtual_account export_controlled status licenses refused "
@@ -104,7 +105,7 @@ record Answer(Json body, List<String> chain, String account, Jws jws, Map<String
     /** Reads each member that is used later. So an answer that would throw is never stored. */
     private static void checkContent(Json body, State s) throws Failure {
         String type = body.text("type");
-        var known = List.of(("type protocol request time can must_understand ignored " + MEMBERS.get(type)).split(" "));
+        var known = List.of((COMMON_MEMBERS + " " + MEMBERS.get(type)).split(" "));
         for (String part : body.list("must_understand", String.class)) {
             require(CAN.contains(part) || known.contains(part), "the answer needs a newer product that knows " + part);
         }
@@ -116,6 +117,7 @@ record Answer(Json body, List<String> chain, String account, Jws jws, Map<String
                 case "next_contact", "expires", "next_report" -> body.number(name);
                 case "number", "enforce_from", "place" -> body.number(name, 0);
                 case "ignored" -> body.list(name, String.class);
+                case "tls_ca" -> LearnedCa.Update.of(body);
                 case "acknowledged" -> body.list(name, Long.class);
                 case "licenses" -> body.objects(name).forEach(Verdict::checkMembers);
                 case "refused" -> body.objects(name).forEach(Status.Refusal::of);

@@ -44,7 +44,7 @@ public final class Builder {
     record Settings(String pid, String serial, Names names, String productType, String version, List<URI> urls,
             String token, String root, String label, boolean hasOwnLabel, List<Device> devices, Device sender,
             long timeout, String releaseDate, boolean requireProof, boolean ephemeral, boolean enforces, Json server,
-            LicenseException allSkipped) {
+            LearnedCa ca, LicenseException allSkipped) {
         Device identity(State s) {
             return new Device(pid, serial == null ? s.serial : serial, names.host());
         }
@@ -267,8 +267,8 @@ public final class Builder {
         String sentLabel = label == null ? Names.defaultLabel(directory) : label;
         var settings = new Settings(pid, isJob ? "job" : serial, names, productType, version, addresses, token, root,
                 sentLabel, label != null, devices, sender, timeout, releaseDate, requireProof, isJob,
-                isCheckout && enforce, toStore, found.allSkipped);
-        var http = new Http(new Tls(fingerprints, certificates), ProxyChoice.of(proxy));
+                isCheckout && enforce, toStore, new LearnedCa(new Tls(fingerprints, certificates)), found.allSkipped);
+        var http = new Http(ProxyChoice.of(proxy));
         var clock = new Timekeeper(clocks);
         var inheritance = new Inheritance(settings, clock);
         return new Agent(settings, new Store(directory, clock, settings), http, inheritance);

@@ -159,7 +159,7 @@ final class Exchange {
         return settings.root() == null ? store.get().root : settings.root();
     }
 
-    /** Verifies an answer, and stores its time and its chain. */
+    /** Verifies an answer, and stores its time, its chain and its TLS CA. */
     private Answer accept(Jws jws, Json stub) throws Failure, GeneralSecurityException, LicenseException {
         long steady = store.steady();
         Answer answer = Answer.verify(jws, stub, store.get(), root());
@@ -172,6 +172,7 @@ final class Exchange {
             if (!stub.has("written")) s.server = settings.server();
             s.root = Answer.rootOf(answer.chain());
             if (s.account == null || s.account.equals(answer.account())) s.chain = answer.chain();
+            settings.ca().learn(s, answer.body());
         });
         warnOfIgnored(answer);
         return answer;
@@ -195,7 +196,8 @@ final class Exchange {
         Json stub = Answer.stub(request);
         retryAfter = 0;
         long sent = store.boot();
-        var response = http.post(url, request.json().bytes(), forTime ? store.get().newest : store.now(), forTime);
+        Tls tls = settings.ca().trusted(store.get());
+        var response = http.post(url, request.json().bytes(), tls, forTime ? store.get().newest : store.now(), forTime);
         store.step();
         String seconds = response.header("retry-after");
         if (seconds.matches("\\d{1,9}")) retryAfter = Long.parseLong(seconds) * 1000;

@@ -35,7 +35,6 @@ final class Http {
     private static final int TUNNEL_WAIT = 4_000;
     private static final int TOTAL = 10_000;
 
-    private final Tls tls;
     private final ProxyChoice proxies;
     private volatile Connection kept;
     private volatile FutureTask<Response> running;
@@ -51,13 +50,12 @@ final class Http {
         }
     }
 
-    Http(Tls tls, ProxyChoice proxies) {
-        this.tls = tls;
+    Http(ProxyChoice proxies) {
         this.proxies = proxies;
     }
 
     /** One attempt. It has its own thread, because name lookups and sockets know no interrupt and no deadline. */
-    Response post(URI url, byte[] body, long time, boolean forTime)
+    Response post(URI url, byte[] body, Tls tls, long time, boolean forTime)
             throws Failure, LicenseException, InterruptedException {
         Connection old = kept;
         boolean reuse = old != null && !forTime && old.isUsable(url, time);

@@ -21,6 +21,7 @@ record Rules(Settings settings) {
 
     void register(State s, String token) {
         if (settings.ephemeral()) s.jobToken = token;
+        settings.ca().restore(s);
         if (s.key.isEmpty()) s.key = Crypto.newKey();
         // After an open renew-id, the server has one of two keys. The request proves both.
         Json newKey = s.open.has("new_key") ? s.open.object("new_key") : null;

@@ -6,10 +6,12 @@ import java.security.cert.CertificateException;
 import java.security.cert.PKIXBuilderParameters;
 import java.security.cert.TrustAnchor;
 import java.security.cert.X509Certificate;
+import java.util.ArrayDeque;
+import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Date;
-import java.util.HashSet;
 import java.util.List;
+import java.util.Set;
 import javax.net.ssl.CertPathTrustManagerParameters;
 import javax.net.ssl.KeyManager;
 import javax.net.ssl.SSLContext;
@@ -42,11 +44,63 @@ record Tls(List<String> fingerprints, List<X509Certificate> certificates) {
         socket.setSSLParameters(parameters);
     }
 
+    /**
+     * The paths from the leaf to a trusted certificate, shortest first. A chain can lead to several CAs. The search of
+     * the JDK does not fit: it needs one date for all paths, and by default it ends after five CAs.
+     */
+    private List<List<X509Certificate>> paths(X509Certificate[] chain) {
+        // Each certificate extends only one path, which limits the work that a server can cause.
+        var unused = new ArrayList<>(certificates);
+        unused.addAll(List.of(chain).subList(1, chain.length));
+        var incomplete = new ArrayDeque<List<X509Certificate>>();
+        incomplete.add(List.of(chain[0]));
+        var complete = new ArrayList<List<X509Certificate>>();
+        while (!incomplete.isEmpty()) {
+            List<X509Certificate> path = incomplete.remove();
+            X509Certificate last = path.get(path.size() - 1);
+            if (certificates.contains(last) || fingerprints.contains(Crypto.fingerprint(last))) {
+                complete.add(path);
+                continue;
+            }
+            for (var issuer : List.copyOf(unused)) {
+                if (!hasIssued(issuer, last)) continue;
+                unused.remove(issuer);
+                var longer = new ArrayList<>(path);
+                longer.add(issuer);
+                incomplete.add(longer);
+            }
+        }
+        return complete;
+    }
+
+    private static boolean hasIssued(X509Certificate issuer, X509Certificate certificate) {
+        if (!issuer.getSubjectX500Principal().equals(certificate.getIssuerX500Principal())) return false;
+        try {
+            certificate.verify(issuer.getPublicKey());
+            return true;
+        } catch (GeneralSecurityException e) {
+            return false; // Another CA has the same name.
+        }
+    }
+
+    /** The check of the JDK, for a path that ends with its anchor. */
+    private static void validate(List<X509Certificate> path, long at, String type, SSLSocket socket)
+            throws GeneralSecurityException {
+        var parameters = new PKIXBuilderParameters(Set.of(new TrustAnchor(path.get(path.size() - 1), null)), null);
+        parameters.setRevocationEnabled(false);
+        parameters.setDate(new Date(at));
+        var factory = TrustManagerFactory.getInstance("PKIX");
+        factory.init(new CertPathTrustManagerParameters(parameters));
+        skipNameCheckIfListed(path.get(0), socket);
+        var manager = (X509ExtendedTrustManager) factory.getTrustManagers()[0];
+        manager.checkServerTrusted(path.toArray(new X509Certificate[0]), type, socket);
+    }
+
     /** The check of one connection. */
     final class Check extends X509ExtendedTrustManager {
         private final long time;
         private final boolean forTime;
-        // The period in which the chain is valid. It is empty until the chain has passed all other checks.
+        // The period in which the path is valid. It is empty until the path has passed all other checks.
         private volatile long validFrom = Long.MAX_VALUE;
         private volatile long validTo = Long.MIN_VALUE;
 
@@ -75,39 +129,33 @@ record Tls(List<String> fingerprints, List<X509Certificate> certificates) {
         @Override
         public void checkServerTrusted(X509Certificate[] chain, String type, Socket socket)
                 throws CertificateException {
-            var anchors = new HashSet<TrustAnchor>();
-            for (var certificate : certificates) anchors.add(new TrustAnchor(certificate, null));
-            long from = Long.MIN_VALUE;
-            long to = Long.MAX_VALUE;
-            for (var certificate : chain) {
-                from = Math.max(from, certificate.getNotBefore().getTime());
-                to = Math.min(to, certificate.getNotAfter().getTime());
-                if (certificates.contains(certificate) || fingerprints.contains(Crypto.fingerprint(certificate))) {
-                    anchors.add(new TrustAnchor(certificate, null));
-                    break;
+            GeneralSecurityException refusal = new CertificateException("it comes from another authority");
+            Failure wrongDates = null;
+            for (var path : paths(chain)) {
+                long from = Long.MIN_VALUE;
+                long to = Long.MAX_VALUE;
+                for (var certificate : chain) {
+                    if (!path.contains(certificate)) continue;
+                    from = Math.max(from, certificate.getNotBefore().getTime());
+                    to = Math.min(to, certificate.getNotAfter().getTime());
                 }
+                try {
+                    // First all but the dates: asking for the time cannot repair a wrong name or issuer.
+                    validate(path, Math.min(from, to), type, (SSLSocket) socket);
+                } catch (GeneralSecurityException e) {
+                    refusal = e;
+                    continue;
+                }
+                validFrom = from;
+                validTo = to;
+                long at = forTime ? Math.max(from, time) : time;
+                if (passesAt(at)) return;
+                wrongDates = new Failure(Failure.Kind.TLS_DATES, "the TLS certificate is valid from "
+                        + new Date(from) + " to " + new Date(to) + ", but the time is " + new Date(at), null);
             }
-            try {
-                if (anchors.isEmpty()) throw new CertificateException("it comes from another authority");
-                // First all but the dates: asking for the time cannot repair a wrong name or issuer.
-                var parameters = new PKIXBuilderParameters(anchors, null);
-                parameters.setRevocationEnabled(false);
-                parameters.setDate(new Date(Math.min(from, to)));
-                var factory = TrustManagerFactory.getInstance("PKIX");
-                factory.init(new CertPathTrustManagerParameters(parameters));
-                skipNameCheckIfListed(chain[0], (SSLSocket) socket);
-                ((X509ExtendedTrustManager) factory.getTrustManagers()[0]).checkServerTrusted(chain, type, socket);
-            } catch (GeneralSecurityException e) {
-                throw new CertificateException(
-                        new Failure(Failure.Kind.UNTRUSTED, "the TLS certificate is refused: " + e.getMessage(), e));
-            }
-            validFrom = from;
-            validTo = to;
-            long at = forTime ? Math.max(from, time) : time;
-            if (!passesAt(at)) {
-                throw new CertificateException(new Failure(Failure.Kind.TLS_DATES, "the TLS certificate is valid from "
-                        + new Date(from) + " to " + new Date(to) + ", but the time is " + new Date(at), null));
-            }
+            if (wrongDates != null) throw new CertificateException(wrongDates);
+            throw new CertificateException(new Failure(Failure.Kind.UNTRUSTED,
+                    "the TLS certificate is refused: " + refusal.getMessage(), refusal));
         }
 
         @Override

@@ -2,11 +2,47 @@ package licraft;
 
 import java.util.List;
 
-/** The names that pass without the check of the JDK. */
+/** The names that pass without the check of the JDK, and the CAs that an agent learns. */
 public final class TlsTest {
     private TlsTest() {}
 
     public static void main(String[] args) {
+        onlyListedNamesPass();
+        theLearnedCaHoldsForItsSetting();
+    }
+
+    private static void theLearnedCaHoldsForItsSetting() {
+        var learned = new State(Json.EMPTY);
+        Json response = Json.of("tls_ca", Json.of("current", pin('b'), "retired", List.of(pin('a'))));
+        setting("af").learn(learned, response);
+        var stored = new State(Json.parse(learned.toJson().bytes()));
+        expectTrusted(setting("fa"), stored, "fb");
+        expectTrusted(setting("d"), stored, "d");
+        setting("af").restore(stored);
+        expectTrusted(setting("af"), stored, "fba");
+        setting("d").learn(stored, Json.EMPTY);
+        expectTrusted(setting("af"), stored, "af");
+        // An agent with certificates in PEM has no fingerprints.
+        setting("").learn(stored, response);
+        expectTrusted(setting(""), stored, "");
+    }
+
+    private static String pin(int digit) {
+        return "sha256:" + Character.toString(digit).repeat(64);
+    }
+
+    /** It has a fingerprint for each hexadecimal digit. */
+    private static LearnedCa setting(String digits) {
+        List<String> fingerprints = digits.chars().mapToObj(TlsTest::pin).map(Builder::fingerprint).toList();
+        return new LearnedCa(new Tls(fingerprints, List.of()));
+    }
+
+    private static void expectTrusted(LearnedCa ca, State state, String digits) {
+        Tls trusted = ca.trusted(state);
+        if (!trusted.equals(setting(digits).setting())) throw new AssertionError(trusted + " is not " + digits);
+    }
+
+    private static void onlyListedNamesPass() {
         List<List<?>> names = List.of(List.of(2, "licenses.example"), List.of(7, "192.0.2.1"),
                 List.of(2, "192.0.2.2"), List.of(2, "*.lab.example"), List.of(6, "uri.example"));
         for (String host : List.of("licenses.example", "192.0.2.1")) {
