@@ -92,9 +92,9 @@ pub use basics::{
     Reason, Refusal, RefusedLicense, TokenId, VendorId, VirtualAccountId,
 };
 pub use certificates::{
-    BrowserCertificate, ClusterCa, CurrentCertificate, MAX_BROWSER_HOSTS, MAX_SERVER_HOSTS, MAX_SERVER_KEYS_BEFORE,
-    SERVER_CERTIFICATE_EXPIRING, SERVER_CERTIFICATE_RENEWAL, ServerCertificate, ServerKey, ServerNames, ServerRequest,
-    SignedCertificate, WantedCertificate,
+    BrowserCertificate, CaGeneration, CaLineage, ClusterCa, CurrentCertificate, FORMER_CA_TRUST, MAX_BROWSER_HOSTS,
+    MAX_FORMER_CAS, MAX_SERVER_HOSTS, MAX_SERVER_KEYS_BEFORE, SERVER_CERTIFICATE_EXPIRING, SERVER_CERTIFICATE_RENEWAL,
+    ServerCertificate, ServerKey, ServerNames, ServerRequest, SignedCertificate, WantedCertificate,
 };
 pub use command::{Command, Request, RequestId, RequestRecord, Stamp};
 pub use demand::{

@@ -141,6 +141,12 @@ impl State {
         self.data_version() >= 10
     }
 
+    /// Whether all nodes present a certificate that leads to the cluster CA, and remember the former CAs.
+    #[must_use]
+    pub fn has_cluster_trust(&self) -> bool {
+        self.data_version() >= 10
+    }
+
     /// Whether all nodes support secrets of [`crate::MAX_LONG_SECRET`] bytes.
     #[must_use]
     pub fn has_long_secrets(&self) -> bool {

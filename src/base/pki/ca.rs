@@ -114,9 +114,18 @@ impl Authority {
         now: Millis,
     ) -> Result<(Self, Vec<u8>), PkiError> {
         let next = Self::self_signed(common_name, valid_days, now)?;
-        let request = csr(&SigningKey::from_pkcs8_der(&next.key_pkcs8)?, common_name)?;
-        let bridge = self.issue_ca(&request, common_name, now, bridge_days, MAX_BRIDGES as u8 - 1)?;
+        let bridge = self.cross_sign(&next, now, bridge_days, MAX_BRIDGES as u8 - 1)?;
         Ok((next, bridge))
+    }
+
+    /// Certifies the name and the key of another authority, so that whoever trusts this one also trusts that one.
+    ///
+    /// # Errors
+    /// When its name is not allowed in a certificate.
+    pub fn cross_sign(&self, other: &Self, now: Millis, valid_days: u64, path_len: u8) -> Result<Vec<u8>, PkiError> {
+        let name = subject(&other.cert_der)?;
+        let request = csr(&SigningKey::from_pkcs8_der(&other.key_pkcs8)?, &name)?;
+        self.issue_ca(&request, &name, now, valid_days, path_len)
     }
 
     /// Reads a stored certificate (DER) and key (PKCS#8 DER).

@@ -8,7 +8,7 @@ use license::*;
 
 pub fn requests() -> Vec<Requests> {
     let mut all = vec![bridged(10).0, super::version_9::shortages(10).0, ended(), private(), holds()];
-    all.extend([external_groups(), freed(), first_request()]);
+    all.extend([external_groups(), freed(), first_request(), lineage()]);
     all.extend(super::version_10_restore::requests());
     all
 }
@@ -183,5 +183,21 @@ fn first_request() -> Requests {
         Command::WithFirstRequest { registration: register(token, 61, certificate).into(), request: request.into() };
     assert!(matches!(server.run(command.clone()), Outcome::Authorized(granted) if granted.licenses[0].count == 2));
     assert!(matches!(server.run(command), Outcome::Registered(Registered { repeated: true, .. })));
+    server.requests
+}
+
+/// A key rotation adds the new cluster CA to the lineage.
+fn lineage() -> Requests {
+    let mut server = Server::after(pinned(9).pop().unwrap());
+    server.run(Command::UseDataVersion { version: 10 });
+    let previous = server.state.sealing().map_or([0; 8], |sealing| sealing.key);
+    let key = [77; 8];
+    let cluster_ca = ClusterCa { certificate: vec![2], bridges: vec![vec![3]], key: Sealed(key.into()) };
+    let begin = Command::BeginResealing { key, previous, cluster_ca, server_key: None, node_keys: [].into() };
+    assert_eq!(
+        server.run(Command::WithCaLink { former: vec![1], link: vec![4], command: begin.into() }),
+        Outcome::Done
+    );
+    assert_eq!(server.state.ca_lineage().len(), 2);
     server.requests
 }

@@ -65,7 +65,7 @@ impl Apply<'_> {
             certificate.vendor = vendor;
         });
         let message = match before {
-            Some(before) if before != name => {
+            Some(before) if before != name && !self.state.has_cluster_trust() => {
                 format!("The certificate for products now contains {name} instead of {before}.")
             }
             Some(_) => format!("The certificate for products was renewed for {name}."),
@@ -92,7 +92,7 @@ impl Apply<'_> {
         change(Arc::make_mut(self.state.server_certificate.edit(self.changes)));
         let certificate = self.state.server_certificate.get().clone();
         match (certificate.pending(), &certificate.wanted) {
-            (Some(old), Some(wanted)) => {
+            (Some(old), Some(wanted)) if !self.state.has_cluster_trust() => {
                 let new = &wanted.names.common_name;
                 let message = format!("The certificate for products still contains {old} instead of {new}.");
                 let action = "Synchronize an account with central. Then use the new name in the URL of the products.";

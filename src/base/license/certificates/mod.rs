@@ -1,15 +1,18 @@
-//! The TLS certificates of the server. All nodes present the same ones, so they are part of the state. Central signs
-//! the certificate for products, perhaps weeks after the request if files are exchanged. So the state has a wanted
-//! certificate beside the current one.
+//! The TLS certificates of the server. All nodes present the same ones, so they are part of the state. Products trust
+//! the cluster CA. Before data version 10 they trusted central's issuer, so a server of that time keeps a certificate from
+//! central, too. Central may sign weeks after the request if files are exchanged, so the state has a wanted certificate
+//! beside the current one.
 
 mod apply;
 mod limits;
+mod lineage;
 mod records;
 
 pub use limits::{
-    MAX_BROWSER_HOSTS, MAX_SERVER_HOSTS, MAX_SERVER_KEYS_BEFORE, SERVER_CERTIFICATE_EXPIRING,
-    SERVER_CERTIFICATE_RENEWAL,
+    FORMER_CA_TRUST, MAX_BROWSER_HOSTS, MAX_FORMER_CAS, MAX_SERVER_HOSTS, MAX_SERVER_KEYS_BEFORE,
+    SERVER_CERTIFICATE_EXPIRING, SERVER_CERTIFICATE_RENEWAL,
 };
+pub use lineage::{CaGeneration, CaLineage};
 pub use records::{
     BrowserCertificate, ClusterCa, CurrentCertificate, ServerCertificate, ServerKey, ServerNames, ServerRequest,
     SignedCertificate, WantedCertificate,
@@ -23,13 +26,33 @@ impl State {
         &self.server_certificate
     }
 
+    /// Whether the server gets certificates from central. A server that has had none by data version 10 never does.
+    #[must_use]
+    pub fn uses_central_certificate(&self) -> bool {
+        let certificate = &self.server_certificate;
+        !self.has_cluster_trust() || certificate.current.is_some() || certificate.wanted.is_some()
+    }
+
+    /// Central's issuer, if a new connection string must name it beside the cluster CA.
+    #[must_use]
+    pub fn issuer_for_new_products(&self) -> Option<&[u8]> {
+        let current = self.server_certificate.current.as_ref()?;
+        if self.has_cluster_trust() && current.delegation().is_some() {
+            return None;
+        }
+        self.server_certificate.issuer()
+    }
+
     /// Names that the certificate for products has now, but not after a change to this common name. Products with such
     /// a name in their URL then cannot connect.
     #[must_use]
     pub fn names_lost(&self, common_name: &str) -> Vec<String> {
         let Some(now) = self.server_names() else { return Vec::new() };
         let kept = self.server_names_with(common_name).unwrap_or(now.clone());
-        let in_force = self.server_certificate.current.as_ref().map_or(now, |current| current.names.clone());
+        let in_force = match &self.server_certificate.current {
+            Some(current) if !self.has_cluster_trust() => current.names.clone(),
+            _ => now,
+        };
         in_force.hosts.into_iter().filter(|host| !kept.hosts.contains(host)).collect()
     }
 

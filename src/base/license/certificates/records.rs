@@ -43,6 +43,16 @@ pub struct CurrentCertificate {
     pub not_after: Millis,
 }
 
+impl CurrentCertificate {
+    /// The CA certificate for the server's key, and its issuer. With these, the server certifies its names itself.
+    /// `None` if central has given no such certificate, or if products of the prototype need the way to the vendor root.
+    #[must_use]
+    pub fn delegation(&self) -> Option<(&[u8], &[u8])> {
+        let [_, delegate, issuer] = self.chain.as_slice() else { return None };
+        Some((delegate, issuer))
+    }
+}
+
 /// The certificate from central for a request, without changes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SignedCertificate {

@@ -667,6 +667,14 @@ pub enum Command {
         registration: Box<Command>,
         request: Box<Command>,
     },
+    /// Carries out [`Self::BeginResealing`], and adds the new cluster CA to [`crate::State::ca_lineage`].
+    WithCaLink {
+        /// The certificate of the replaced CA, as DER.
+        former: Vec<u8>,
+        /// The key of the new CA, certified by the replaced one.
+        link: Vec<u8>,
+        command: Box<Command>,
+    },
     #[cfg(feature = "next")]
     NoteUser {
         name: String,

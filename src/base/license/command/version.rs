@@ -27,7 +27,7 @@ impl Command {
             }
             Self::ApplyRules { changes } if !changes.external.is_empty() => 10,
             Self::SetSettings { settings } if settings.named.contains_key(Settings::NAME_RETENTION) => 10,
-            Self::WithTermEnds { command, .. } => command.data_version().max(10),
+            Self::WithTermEnds { command, .. } | Self::WithCaLink { command, .. } => command.data_version().max(10),
             Self::WithBinding { command, .. } | Self::WithLostSyncs { command, .. } => command.data_version().max(10),
             Self::WithHost { command, .. } => command.data_version().max(8),
             Self::ApplyRules { .. } | Self::NoteReclaim { .. } | Self::NoteAdvice { .. } => 8,

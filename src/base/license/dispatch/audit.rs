@@ -302,6 +302,7 @@ impl State {
             | Command::SkipIds { .. }
             | Command::RenewAccountKeys { .. }
             | Command::BeginResealing { .. }
+            | Command::WithCaLink { .. }
             | Command::Reseal { .. }
             | Command::EndResealing { .. }
             | Command::Numbered { .. }

@@ -203,6 +203,7 @@ impl<'a> Apply<'a> {
             Command::RenewAccountKeys { account, keys } => self.renew_account_keys(*account, keys),
             Command::WantNewKeys => self.want_new_keys(),
             Command::BeginResealing { .. } => self.begin_resealing(command),
+            Command::WithCaLink { former, link, command } => self.rotate_with_link(former, link, command),
             Command::Reseal { secrets } => self.reseal(secrets),
             Command::EndResealing { key } => self.end_resealing(*key),
             Command::SetOfflinePeriod { account, days } => self.set_offline_period(*account, *days),

@@ -33,6 +33,10 @@ impl Apply<'_> {
         }
         if begins(10) {
             self.keep_shortage_dates();
+            // The port now presents a pending common name, which ends its alert.
+            if self.state.server_certificate.pending().is_some() {
+                self.change_server_certificate(|_| {});
+            }
             // Reservations now count a shared license once.
             for pool in Vec::from_iter(self.state.index.rules.keys().copied()) {
                 self.index_rules(pool);

@@ -16,7 +16,7 @@ use crate::allocation::{
 use crate::basics::{
     AccountId, Digest32, EventSeq, GroupId, InstanceId, LicenseId, Millis, TokenId, VendorId, VirtualAccountId,
 };
-use crate::certificates::{BrowserCertificate, ServerCertificate};
+use crate::certificates::{BrowserCertificate, CaLineage, ServerCertificate};
 use crate::command::RequestRecord;
 use crate::demand::{DemandBlock, DemandTotals, DenialRecord, HoldNote, LastHold, PoolDay, UnmetDemand};
 use crate::history::{AUDIT_BLOCK, AuditEntry, Deleted, EVENT_BLOCK, Event, HistoryGap, MAX_AUDIT, MAX_EVENTS, Topic};
@@ -237,6 +237,7 @@ records! {
     56 HoldNote(instance: InstanceId, license: LicenseId, start: Millis) = map HoldNote, hold_notes;
     57 LastHold = maybe LastHold, last_hold;
     58 NameSweep = maybe NameSweep, name_sweep;
+    59 CaLineage = maybe CaLineage, ca_lineage;
 }
 
 impl State {

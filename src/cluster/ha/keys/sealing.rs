@@ -133,6 +133,8 @@ impl Keeper<'_> {
         if let Some(why) = (self.obstacle)(state) {
             return Err(anyhow!(why));
         }
+        // The next CA must be certified by the current one, which this node may not have stored yet.
+        self.own.follow_ca(state)?;
         let (key, me) = (seal::fresh_key(), self.own.identity.file.node_id);
         let mut node_keys = BTreeMap::new();
         for Member { node_id, name, .. } in others(state, me).filter(|member| !member.witness) {
@@ -143,10 +145,10 @@ impl Keeper<'_> {
         let key = sealer.add(key);
         replace_sealing_key(&self.own.config.data_dir, sealer)?;
         node_keys.insert(me, self.own.replace_key(&self.node_tls, state)?);
-        let ca = self.own.identity.authority().context("this node has no cluster CA")?;
+        let former = self.own.identity.authority().context("this node has no cluster CA")?;
         let name = format!("{} cluster CA {}", self.own.identity.file.name, hex::encode(&key[..4]));
         let now = state.time((self.own.clock)());
-        let (ca, bridge) = ca.successor(&name, CLUSTER_CA_DAYS, BRIDGE_DAYS, now)?;
+        let (ca, bridge) = former.successor(&name, CLUSTER_CA_DAYS, BRIDGE_DAYS, now)?;
         let before = state.server_certificate().cluster_ca.iter().flat_map(|ca| ca.bridges.clone());
         let in_force = before.filter(|bridge| ca::not_after(bridge).is_ok_and(|end| now < end));
         let cluster_ca = ClusterCa {
@@ -157,7 +159,11 @@ impl Keeper<'_> {
         let own = state.server_certificate().own_key.as_ref();
         let server_key = own.map(|own| next_server_key(own, sealer, key)).transpose()?;
         let previous = sealer.in_force();
-        let begin = Command::BeginResealing { key, previous, cluster_ca, server_key, node_keys };
+        let mut begin = Command::BeginResealing { key, previous, cluster_ca, server_key, node_keys };
+        if state.has_cluster_trust() {
+            let link = former.cross_sign(&ca, now, CLUSTER_CA_DAYS, license::MAX_FORMER_CAS as u8)?;
+            begin = Command::WithCaLink { former: former.cert_der().to_vec(), link, command: begin.into() };
+        }
         Ok(commit(&*self.ledger, UPKEEP, begin).await?)
     }
 }
