@@ -1,13 +1,14 @@
 //! Chooses the certificates of the HTTPS ports for products and for browsers.
 
+mod products;
+
+pub(super) use products::for_products;
+
 use super::ports::Ports;
 use config::Config;
 use ha::identity::NodeIdentity;
-use ha::observation::facts::is_deployed;
 use ledger::Ledger;
-use license::{
-    Account, BrowserCertificate, CERTIFICATE_BACKDATE, Command, Millis, ServerCertificate, Settings, State, UPKEEP,
-};
+use license::{Account, BrowserCertificate, CERTIFICATE_BACKDATE, Command, Millis, Settings, State, UPKEEP};
 use machine::Clock;
 use pki::ca::{self, Leaf, Purpose};
 use pki::jws::{Algorithm, SigningKey};
@@ -21,47 +22,6 @@ use std::net::IpAddr;
 const CERTIFICATE_DAYS: u64 = 90;
 /// … and once in each of these periods, so that at least two thirds of its life are left.
 pub(super) const CERTIFICATE_RENEWAL: u64 = CERTIFICATE_DAYS / 3 * Millis::DAY;
-
-/// The certificate for products: central's, if it contains the addresses that products use. After a change of addresses
-/// or a restore, the node makes one below the same authority. Without a valid one from central, it uses the cluster CA.
-///
-/// # Errors
-/// When no certificate can be created.
-pub(super) fn for_products(
-    identity: &NodeIdentity,
-    config: &Config,
-    state: &State,
-    now: Millis,
-) -> Result<TlsIdentity, PkiError> {
-    let settings = state.settings();
-    let mut reached = if is_deployed(settings) { settings.shared_hosts() } else { vec![config.public_address()] };
-    // No synchronization will bring a new common name.
-    if state.server_certificate().is_last() && !settings.host_common_name.is_empty() {
-        reached.push(settings.host_common_name.clone());
-    }
-    if let (Some(current), Some(sealer)) = (&state.server_certificate().current, &identity.sealer)
-        && now < current.not_after
-    {
-        match sealer.open(ServerCertificate::KEY_CONTEXT, &current.key) {
-            Ok(key_pkcs8) => match current.chain.as_slice() {
-                [leaf, between @ .., issuer] if reached.iter().all(|host| current.names.hosts.contains(host)) => {
-                    // After the delegate, there may be the way to the vendor root, for products that trust only that.
-                    let chain = [leaf, issuer].into_iter().chain(between.get(1)).cloned().collect();
-                    return Ok(TlsIdentity { chain, key_pkcs8 });
-                }
-                [_, delegate, .., issuer] => {
-                    let authority = ca::Authority::from_parts(delegate.clone(), key_pkcs8)?;
-                    let mut own = issue(&authority, identity, &own_hosts(config), settings, now)?;
-                    own.chain.extend([delegate.clone(), issuer.clone()]);
-                    return Ok(own);
-                }
-                _ => {}
-            },
-            Err(error) => tracing::error!(%error, "the key of central's certificate cannot be opened"),
-        }
-    }
-    from_cluster_ca(identity, &own_hosts(config), settings, now)
-}
 
 /// The imported certificate for browsers, until it expires.
 pub(super) fn imported(identity: &NodeIdentity, state: &State, now: Millis) -> Option<TlsIdentity> {

@@ -68,4 +68,11 @@ fn update(release: &Release) {
     site.play("ha upgrade --finish --yes\nsync now --account TEST\nstop central\nstart central");
     work(&mut site, &mut round);
     site.play("audit verify\nuntil 0.amount=54 central usage");
+    // The release's agent works with an old and with a new connection string after a key rotation.
+    site.play("cert rotate-keys --yes\nfresh = token create --account TEST");
+    site.program = old;
+    site.play(
+        "agent register --dir old-string --url $token.url --ca $token.ca --token=$token.token --sn OLD
+         agent register --dir new-string --url $fresh.url --ca $fresh.ca --token=$fresh.token --sn NEW-STRING",
+    );
 }

@@ -61,7 +61,8 @@ fn certificates_and_keys_survive_failover_replacement_and_teardown() {
     cluster.licensed();
     cluster.register("router-1");
     cluster.run(PRIMARY, &["sync", "now", "--account", "TEST-1"]);
-    until("central's certificate", || cluster.json(PRIMARY, &["cert", "show"])["signedBy"] == "central");
+    assert_eq!(cluster.json(PRIMARY, &["cert", "show"])["signedBy"], "cluster-ca");
+    browsers_find_the_web_ui(&cluster);
     let folder = cluster.folder(PRIMARY);
     let account = cluster.json(PRIMARY, &["account", "list"])[0]["id"].to_string();
     let first = list(&cluster, VIP, &account);
@@ -168,4 +169,31 @@ fn certificates_and_keys_survive_failover_replacement_and_teardown() {
     cluster.register_at("router-4", own);
     cluster.run(PRIMARY, &["cert", "rotate-keys", "--yes"]);
     cluster.register_at("router-5", own);
+    agents_follow_the_cluster_ca(&cluster);
+}
+
+fn browsers_find_the_web_ui(cluster: &Cluster) {
+    let url = format!("https://{VIP}/");
+    let target = curl(cluster, &["-k", "-H", "Accept: text/html", "-w", "%{redirect_url}", &url]).unwrap();
+    assert_eq!(target, format!("https://{VIP}:8443/").as_bytes());
+    assert!(cluster.page(&url).contains("wrong-path"));
+}
+
+/// A registered product outlasts the connection string that it was given.
+fn agents_follow_the_cluster_ca(cluster: &Cluster) {
+    let token = cluster.json(PRIMARY, &["token", "create", "--no-expiry"]);
+    let connection = token["connection"].as_str().unwrap();
+    assert_eq!(connection.matches("sha256:").count(), 1, "{connection}");
+    let register = |product| cluster.try_agent(product, "register", &["--connection", connection, "--sn", product]);
+    let rotate = || cluster.run(PRIMARY, &["cert", "rotate-keys", "--yes"]);
+    assert!(register("follower").status.success());
+    for _ in 0..5 {
+        rotate();
+    }
+    cluster.request("follower", 1);
+    assert!(register("newcomer").status.success());
+    until("the warning", || cluster.run(PRIMARY, &["alert", "list", "-o", "json"]).contains("next key rotation"));
+    rotate();
+    until("the end of the connection string", || !register("latecomer").status.success());
+    cluster.request("follower", 2);
 }

@@ -77,25 +77,17 @@ pub fn play(cluster: &mut Cluster) {
     totals(cluster, PRIMARY, &all);
 }
 
-/// Step 1: the host common name is the virtual address, which central has certified with the account. Then it is
-/// changed to a name, and the certificate has this name after central has signed it.
+/// Step 1: the host common name is the virtual address. Then it is changed to a name, which needs no synchronization.
 fn named(cluster: &Cluster) {
     let certificate = || cluster.json(PRIMARY, &["cert", "show"]);
-    assert_eq!((text(&certificate(), "signedBy"), text(&certificate(), "commonName")), ("central".into(), VIP.into()));
+    assert_eq!(text(&certificate(), "commonName"), VIP);
 
     cluster.lab.name(FQDN, VIP);
-    let said = cluster.run(PRIMARY, &["cert", "set-common-name", FQDN]);
-    assert!(said.contains("with the next synchronization"), "{said}");
-    until("the alert that the name is pending", || {
-        cluster.run(PRIMARY, &["alert", "list"]).contains("common-name-pending")
-    });
-    assert_eq!(text(&certificate(), "commonName"), VIP);
-    assert_eq!(text(&certificate()["pending"], "commonName"), FQDN);
     let said = cluster.register_refused("too-early", FQDN);
     assert!(said.contains(FQDN) && said.contains(VIP), "both names should be in: {said}");
 
-    cluster.run(PRIMARY, &["sync", "now"]);
-    assert_eq!((text(&certificate(), "signedBy"), text(&certificate(), "commonName")), ("central".into(), FQDN.into()));
+    cluster.run(PRIMARY, &["cert", "set-common-name", FQDN]);
+    assert_eq!(text(&certificate(), "commonName"), FQDN);
     assert!(!cluster.run(PRIMARY, &["alert", "list"]).contains("common-name-pending"));
     // The name works as soon as the listeners have the new certificate.
     until("an answer under the new name", || cluster.ready(FQDN) == Some(200));

@@ -3,7 +3,7 @@
 use super::{Expiry, open_severity};
 use crate::service::Service;
 use crate::settings::value;
-use license::{AlertKey, AlertKind, MAX_NAME, Millis, State, warning};
+use license::{AlertKey, AlertKind, MAX_NAME, Millis, Severity, State, warning};
 use pki::ca;
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -14,6 +14,7 @@ const EXPIRED_SHOWN: u64 = 30 * Millis::DAY;
 impl Service {
     pub(super) fn certificate_expiries(&self, state: &State, now: Millis) -> Vec<Expiry> {
         let mut all = of_ports(state);
+        all.extend(oldest_connection_strings(state, now));
         let mut add = |source: String, valid: Range<Millis>, effect: &'static str, action: &str| {
             all.push(Expiry {
                 severity: warning::severity(valid.clone(), now),
@@ -77,11 +78,29 @@ fn of_ports(state: &State) -> Vec<Expiry> {
 /// How long products that know only the previous cluster CA reach the server, if no central renews its certificate.
 fn previous_cluster_ca(state: &State) -> Option<Range<Millis>> {
     let certificate = state.server_certificate();
-    if !certificate.is_last() && !certificate.expiring(state.now()) {
+    let is_renewed = !certificate.is_last() && !certificate.expiring(state.now());
+    // The lineage has the CA that was replaced last, unless that was before data version 10.
+    if is_renewed || !state.ca_lineage().is_empty() {
         return None;
     }
     let bridge = validity(certificate.cluster_ca.as_ref()?.bridges.first()?)?;
     Some(bridge.start..bridge.end.max(certificate.current.as_ref()?.not_after))
+}
+
+/// The connection strings whose cluster CA leaves the product port's chain at the next key rotation.
+fn oldest_connection_strings(state: &State, now: Millis) -> Option<Expiry> {
+    let replaced = state.ca_lineage().get(state.former_cas_presented())?.replaced?;
+    let is_in_use = state.all_tokens().any(|token| token.created < replaced && token.end(now).is_none());
+    let effect = "After that, new installations, jobs and agents older than 0.6.0 cannot connect with it.";
+    let action = "Give those products the connection string of a new token, and revoke the tokens from that time.";
+    let subject = format!("A connection string from before the key rotation on {}", replaced.day());
+    Some(Expiry {
+        due: None,
+        shortage: Some("works until the next key rotation".into()),
+        severity: is_in_use.then_some(Severity::Minor),
+        alert: Some(AlertKey { kind: AlertKind::CredentialExpiring, source: "oldest cluster CA".into() }),
+        ..Expiry::of_server(subject, now, effect, action)
+    })
 }
 
 /// The longest validity of each CA in a stored PEM text, by name. A renewed CA keeps its name.

@@ -66,19 +66,31 @@ impl proto::calls::Certificates for Service {
 }
 
 impl Service {
+    /// The certificates whose fingerprints a new connection string contains.
+    pub(super) fn trust_anchors(&self, state: &State) -> Vec<Vec<u8>> {
+        let linked = state.ca_lineage().first().map(|current| current.certificate.clone());
+        let cluster_ca = linked.or_else(|| Some(self.own_authority()?.cert_der().to_vec()));
+        cluster_ca.into_iter().chain(state.issuer_for_new_products().map(<[u8]>::to_vec)).collect()
+    }
+
     /// The certificates, and the names that they would lose with the common name `asked`. Empty: the current one.
     pub(super) fn certificates(&self, state: &State, asked: String) -> ServerCertificates {
         let certificate = state.server_certificate();
         let set = state.settings().host_common_name.clone();
         let asked = if asked.is_empty() { set.clone() } else { asked };
-        let pending = certificate.wanted.as_ref().map(|wanted| PendingCertificate {
+        // Nodes certify a new name themselves, so products do not wait for central.
+        let wanted = if state.has_cluster_trust() { None } else { certificate.wanted.as_ref() };
+        let pending = wanted.map(|wanted| PendingCertificate {
             common_name: wanted.names.common_name.clone(),
             names: wanted.names.hosts.clone(),
             since: time(wanted.since),
         });
         // After its expiry, the product port has a certificate from the cluster CA.
         let current = certificate.current.as_ref().filter(|current| state.time(self.now()) < current.not_after);
-        let names = current.map(|current| current.names.clone()).or_else(|| state.server_names());
+        let names = match current {
+            Some(current) if !state.has_cluster_trust() => Some(current.names.clone()),
+            _ => state.server_names(),
+        };
         let (common_name, names) = names.map(|names| (names.common_name, names.hosts)).unwrap_or_default();
         ServerCertificates {
             common_name,
