@@ -118,6 +118,7 @@ impl Core {
             self.begin_key()?;
         }
         let record = &mut self.record;
+        record.restore_tls_ca();
         record.job.iter_mut().for_each(|kept| token.clone_into(kept));
         if record.registering.replace((token.to_owned(), new_key)) != record.registering {
             record.written.retain(Written::is_report);

@@ -41,6 +41,7 @@ mod simulation;
 mod status;
 mod storage;
 mod time;
+mod tls_ca;
 mod trust;
 
 pub use cause::DenialCause;
@@ -63,6 +64,8 @@ pub use settings::{Product, Settings, Setup};
 pub use sharing::Leases;
 pub use status::{LicenseLine, Status};
 pub use time::Now;
+#[doc(hidden)]
+pub use tls_ca::TlsCaUpdate;
 pub use trust::RootPin;
 
 use exchange::Round;
@@ -269,7 +272,7 @@ impl Core {
     /// The stored settings for the transport: the URLs, the TLS authorities, and the proxy.
     #[must_use]
     pub fn transport(&self) -> (&[String], &str, Option<&str>) {
-        (&self.record.urls, &self.record.tls_ca_pem, self.record.proxy.as_deref())
+        (&self.record.urls, self.record.tls_ca(), self.record.proxy.as_deref())
     }
 
     fn time(&self) -> u64 {

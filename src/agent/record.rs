@@ -151,6 +151,9 @@ pub(super) struct Record {
     pub started: u64,
     pub urls: Vec<String>,
     pub tls_ca_pem: String,
+    /// The fingerprints that replace `tls_ca_pem` since the server has rotated its keys.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub learned_tls_ca: Option<String>,
     pub proxy: Option<String>,
     pub private: bool,
     pub product: Option<Product>,
@@ -337,7 +340,7 @@ impl Record {
             self.urls = settings.urls;
         }
         if let Some(pem) = settings.tls_ca_pem {
-            self.tls_ca_pem = pem;
+            self.set_tls_ca(pem);
         }
         if let Some(pin) = settings.root {
             self.trust.pin(pin)?;

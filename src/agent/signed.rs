@@ -4,7 +4,7 @@ use crate::message::{Answer, AnswerBody, LicenseAnswer, SignedAnswer};
 use crate::proof::Genuine;
 use crate::record::{Authorization, Record};
 use crate::trust::untrusted;
-use crate::{AgentError, Core, Now};
+use crate::{AgentError, Core, Now, TlsCaUpdate};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -37,6 +37,7 @@ impl Core {
     ) -> Result<Verified, AgentError> {
         let mut trust = self.record.trust.clone();
         let answer = trust.verify(&body.jws, request, newcomer, self.record.time.newest)?;
+        let tls_ca = TlsCaUpdate::of(&body.jws)?;
         let signed = match &answer.body {
             AnswerBody::Authorized(authorized) if !self.simulated => {
                 let genuine = trust.proofs(&body, &authorized.licenses)?;
@@ -44,6 +45,9 @@ impl Core {
             }
             _ => None,
         };
+        if let Some(update) = tls_ca {
+            self.unsaved |= self.record.learn_tls_ca(&update)?;
+        }
         self.record.trust = trust;
         Ok(Verified { answer, signed })
     }

@@ -43,7 +43,7 @@ pub(super) struct Transport {
 struct Kept {
     url: String,
     connection: Connection,
-    /// It has only asked for the time, so the dates of its certificates are not checked yet.
+    /// Its certificates need another check: it has only asked for the time, or the trusted CAs have changed.
     is_provisional: bool,
 }
 
@@ -82,11 +82,16 @@ impl Transport {
         Ok(Self { settings, verifier: Verifier::new(ca)?, proxy, kept: None, silent: None })
     }
 
-    /// Takes settings that another process has stored.
+    /// Takes settings that another process has stored, and the CAs that the agent has learned.
     pub(super) fn update(&mut self, core: &Core) -> Result<(), AgentError> {
         let (_, ca, proxy) = core.transport();
-        if (ca, proxy) != (&self.settings.0, self.settings.1.as_deref()) {
+        if proxy != self.settings.1.as_deref() {
             *self = Self::new(core)?;
+        } else if ca != self.settings.0 {
+            // A job learns a new CA with the time, and should not need a second handshake for that.
+            self.verifier = Verifier::new(ca)?;
+            self.settings.0 = ca.into();
+            self.kept.iter_mut().for_each(|kept| kept.is_provisional = true);
         }
         Ok(())
     }

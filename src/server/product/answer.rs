@@ -3,6 +3,7 @@
 use super::Code;
 use super::keyring::AccountSigner;
 use super::service::internal;
+use agent::TlsCaUpdate;
 use agent::message::{
     Answer, AnswerBody, AuthorizationStatus, AuthorizedAnswer, ComplianceStatus, LicenseAnswer, PARTS, PROOF,
     RefusedAnswer, RefusedLicense, RequestPayload,
@@ -13,6 +14,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD as B64;
 use license::{Authorization, Denial, Digest32, License, Millis, Outcome, Reason, Refusal, State};
 use net::Problem;
 use pki::sha256;
+use serde::Serialize;
 
 /// A signed answer and its HTTP status.
 #[derive(Debug)]
@@ -57,6 +59,15 @@ pub(super) struct Attributed<'a> {
     can: &'static [&'static str],
     ignored: Vec<String>,
     pub wants_proofs: bool,
+    tls_ca: Option<TlsCaUpdate>,
+}
+
+/// The payload of a response from a server that has rotated its keys.
+#[derive(Serialize)]
+struct WithTlsCa<'a> {
+    #[serde(flatten)]
+    answer: &'a Answer<'a>,
+    tls_ca: &'a TlsCaUpdate,
 }
 
 impl<'a> Attributed<'a> {
@@ -70,7 +81,16 @@ impl<'a> Attributed<'a> {
             can: if payload.is_some_and(|payload| !payload.can.is_empty()) { &PARTS } else { &[] },
             ignored: payload.map(|payload| payload.ignored.clone()).unwrap_or_default(),
             wants_proofs: payload.is_some_and(|payload| payload.can.iter().any(|name| name == PROOF)),
+            tls_ca: None,
         }
+    }
+
+    /// Makes the response name the current cluster CA, if there was an earlier one.
+    pub(super) fn with_tls_ca(self, state: &State) -> Self {
+        let Some((current, former)) = state.ca_lineage().split_first() else { return self };
+        let retired = former.iter().filter(|ca| ca.is_retired(self.now)).map(|ca| ca.certificate.as_slice());
+        let tls_ca = Some(TlsCaUpdate::new(&current.certificate, retired));
+        Self { tls_ca, ..self }
     }
 
     pub(super) fn answer(&self, body: AnswerBody<'_>) -> Result<Signed, Problem> {
@@ -92,7 +112,11 @@ impl<'a> Attributed<'a> {
         let answer = Answer { can, ignored, ..Answer::new(&self.request, self.now.0, body) };
         // Enough for most answers.
         let mut payload = Vec::with_capacity(1024);
-        serde_json::to_writer(&mut payload, &answer).map_err(internal)?;
+        let written = match &self.tls_ca {
+            Some(tls_ca) => serde_json::to_writer(&mut payload, &WithTlsCa { answer: &answer, tls_ca }),
+            None => serde_json::to_writer(&mut payload, &answer),
+        };
+        written.map_err(internal)?;
         Ok(Signed { status, body: self.signer.sign(&payload, known_signer).map_err(internal)? })
     }
 

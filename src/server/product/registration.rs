@@ -84,8 +84,10 @@ impl Service {
     fn tell_time(&self, payload: &RequestPayload, bytes: &[u8]) -> Result<Signed, Problem> {
         let state = self.context.ledger.state();
         let hash = payload.token_hash.as_ref().and_then(|hash| URL_SAFE_NO_PAD.decode(hash).ok()?.try_into().ok());
-        let known =
-            payload.signer.as_ref().filter(|_| hash.is_none()).and_then(|signer| signing_account(&state, signer));
+        let known = match (&payload.signer, hash) {
+            (Some(signer), None) => signing_account(&state, signer),
+            _ => None,
+        };
         let signer = self.signer(known.map_or_else(|| account_with(&state, &hash.unwrap_or_default()), Ok)?)?;
         self.attribute(&signer, bytes, payload).answer(AnswerBody::Time)
     }

@@ -307,7 +307,7 @@ impl Service {
         let (copies, now) = (&self.leases.copies, self.now());
         let admitted = known.zip(asker).is_none_or(|(known, asker)| copies.admit(&state, known, asker, now));
         let withheld = if admitted { Vec::new() } else { withhold(&mut authorization, now) };
-        if let Some(known) = known.filter(|_| enforces) {
+        if enforces && let Some(known) = known {
             state.add_enforced_dates(known, &mut authorization);
         }
         // If the seats or their licenses have changed in the meantime, the product must not receive their key.
@@ -319,10 +319,13 @@ impl Service {
                 && known.usage.iter().map(|(_, count)| *count).eq(counts())
         });
         let key = same.and_then(|same| ask.signer.seat_key(&state, same));
-        if let Some(waiter) = same.filter(|_| state.waiter(id).is_some()) {
+        if let Some(waiter) = same
+            && state.waiter(id).is_some()
+        {
             authorization.next_contact = state.next_contact_in_queue(waiter, authorization.at);
         }
-        let used = known.filter(|_| ask.wants_proofs).into_iter().flat_map(|known| known.usage.iter());
+        let proven = if ask.wants_proofs { known } else { None };
+        let used = proven.into_iter().flat_map(|known| known.usage.iter());
         let body = authorized(&instance, number, &authorization, names, key, &state);
         ask.answer(refusing(body, withheld))?.with_proofs(used.filter_map(|(license, _)| state.license(*license)))
     }
@@ -394,7 +397,7 @@ impl Service {
         bytes: &[u8],
         payload: &RequestPayload,
     ) -> Attributed<'a> {
-        Attributed::new(signer, bytes, Some(payload), self.now())
+        Attributed::new(signer, bytes, Some(payload), self.now()).with_tls_ca(&self.context.ledger.state())
     }
 
     /// The time for answers and certificates. The state time may be slightly ahead of this clock, or far behind it
