@@ -16,6 +16,7 @@ mod gui;
 mod installed;
 mod join_address;
 mod kubernetes;
+mod landing;
 pub mod leftover;
 mod lifecycle;
 mod metrics;

@@ -95,7 +95,7 @@ impl Ports {
         let listener = behind(self.config.proxy_from(), listener)
             .on_unlisted_proxy(move |source| ingress.note_unlisted_proxy(source));
         if port == self.product {
-            let router = self.product_router.clone();
+            let router = super::landing::with_redirect(self.product_router.clone(), self.gui, self.store.clone());
             let store = self.store.clone();
             let listener = listener.with_connection_limit(move || product_connections(store.state().instance_count()));
             tokio::spawn(serve_tls(listener, self.product_tls.clone(), router, Limits::default(), until));
