@@ -15,7 +15,7 @@ pub(super) fn parse(typed: &str, config: &Config) -> Result<String, AdminError> 
     address.ok_or_else(|| {
         AdminError::new(Kind::Invalid, format!("`{typed}` is not a valid join address"))
             .hint(format!("enter HOST or HOST:PORT, as in `10.0.0.5:{ADMIN_PORT}`; "))
-            .command("ha generate-keys")
+            .command("ha invite")
             .then(" prints the address")
     })
 }
@@ -57,7 +57,7 @@ pub(super) async fn need_other_node(address: &str, config: &Config) -> Result<()
             "use the active node's address. If both nodes have this one, as behind NAT, set `address` in each \
              configuration file to an address that the other node reaches, restart both nodes, and ",
         )
-        .run("ha generate-keys")
+        .run("ha invite")
         .then(" again"))
 }
 

@@ -202,12 +202,12 @@ impl Node {
             Mode::Uninitialised => AdminError::new(Kind::Uninitialised, "this node has no data yet")
                 .run("init")
                 .then(" for a new server, ")
-                .command("ha provision-standby")
+                .command("ha join ADDRESS")
                 .then(" to join a cluster, or ")
                 .command("backup restore"),
             Mode::Retired => AdminError::new(Kind::State, "this node is retired")
                 .hint("provision this node again")
-                .with("ha provision-standby --replace"),
+                .with("ha join ADDRESS --replace"),
             _ if self.is_starting() => {
                 AdminError::new(Kind::NotRunning, "this node is starting").hint("try again in a moment")
             }
@@ -223,8 +223,8 @@ impl Node {
             true => Err(AdminError::new(Kind::State, "this node already has the data of a server")
                 .because(format!("{} is in use", self.data_dir().display()))
                 .hint("to set this data aside, add --replace to ")
-                .command("ha provision-standby")
-                .then(", `ha provision-witness` or `backup restore`. If only the first password is lost, ")
+                .command("ha join ADDRESS")
+                .then(" or `backup restore`. If only the first password is lost, ")
                 .run("user passwd admin")),
         }
     }

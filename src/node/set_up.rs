@@ -88,7 +88,7 @@ pub async fn provision(node: &Node, request: ProvisionRequest, progress: &Progre
     let code = PairingCode::parse(&request.code).ok_or_else(|| {
         AdminError::new(Kind::Invalid, "this is not a valid pairing code")
             .hint("enter the code from ")
-            .command("ha generate-keys")
+            .command("ha invite")
             .then(": eight groups of four characters")
     })?;
     let at = join_address::parse(&request.join, &config)?;
@@ -159,7 +159,7 @@ pub async fn restore_set_aside(node: &Node, name: &str, progress: &Progress) -> 
         return Err(AdminError::new(Kind::State, format!("the data {name} cannot be used"))
             .because("it belongs to a removed node, which has lost the keys of the cluster")
             .hint("to use this node, provision it again: ")
-            .command("ha provision-standby --replace"));
+            .command("ha join ADDRESS --replace"));
     }
     let kept = set_aside::node(node.data_dir(), name).map_err(internal)?;
     set_up(&node.config(), &kept.name, kept.role())?;
@@ -200,6 +200,6 @@ fn not_let_in(error: PairingError) -> AdminError {
     AdminError::new(Kind::Unreachable, "this node could not join the cluster; nothing was changed")
         .because(error.to_string())
         .hint("use the active node's own address (not the virtual IP) and the code that ")
-        .command("ha generate-keys")
+        .command("ha invite")
         .then(" printed, or run it again for a new code")
 }

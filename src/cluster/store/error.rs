@@ -36,14 +36,14 @@ pub enum StoreError {
     /// Acknowledged records are damaged.
     #[error(
         "the Raft log is damaged at {path}, byte {offset}: {why}. Acknowledged records may be lost on this node, so it \
-         must not go on with this data: provision this node again (licraft ha provision-standby --replace), or restore \
+         must not go on with this data: provision this node again (licraft ha join ADDRESS --replace), or restore \
          a backup"
     )]
     LogDamaged { path: PathBuf, offset: u64, why: String },
     /// Image and snapshot are missing or damaged, and the log no longer has its first entries.
     #[error(
         "the data is damaged, and the state cannot be rebuilt in {dir}: {why}. The data is left as it is; provision \
-         this node again (licraft ha provision-standby --replace), or restore a backup"
+         this node again (licraft ha join ADDRESS --replace), or restore a backup"
     )]
     Reseed { dir: PathBuf, why: String },
     /// There is too little free space to open the store.

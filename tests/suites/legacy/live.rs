@@ -14,7 +14,7 @@ fn a_cluster_and_central_are_upgraded_while_old_agents_go_on() {
     primary.agent(&old, "request --license BASE=1", "plain");
 
     let others = [("secondary-node", "provision-standby"), ("witness", "provision-witness")].map(|(name, verb)| {
-        let (node, code) = (site.waiting(name, verb), primary.json("ha generate-keys"));
+        let (node, code) = (site.waiting(name, "ha join ADDRESS --replace"), primary.json("ha generate-keys"));
         let [join, code] = [&code["joinAddress"], &code["code"]].map(|text| text.as_str().unwrap());
         node.json(&format!("ha {verb} --replace --yes --join {join} --code {code}"));
         assert_eq!(node.json("ha set-aside list").as_array().unwrap().len(), 1);

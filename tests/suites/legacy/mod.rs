@@ -117,7 +117,7 @@ fn the_log_alone_gives_what_the_old_program_showed() {
 fn a_witness_says_what_it_has_and_keeps_it() {
     let site = Site::committed();
     let before = site.files("cluster/witness");
-    let node = site.waiting("witness", "provision-witness --replace");
+    let node = site.waiting("witness", "--witness");
     assert!(node.refused("ha promote --yes --accept-data-loss").contains("a witness has no keys"));
     drop(node);
     assert_eq!(site.files("cluster/witness"), before);

@@ -284,7 +284,7 @@ async fn without_image_and_snapshot_a_purged_log_asks_for_a_new_seed() {
     damage_image(dir.path());
     let error = Node::open(dir.path(), options()).err().unwrap();
     assert!(matches!(error, StoreError::Reseed { .. }), "{error}");
-    assert!(error.to_string().contains("provision-standby --replace"), "{error}");
+    assert!(error.to_string().contains("ha join ADDRESS --replace"), "{error}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

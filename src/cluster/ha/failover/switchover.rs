@@ -173,9 +173,7 @@ pub(crate) async fn settled(local: &LocalMember, wanted: Option<&str>) -> Result
                 .into_iter()
                 .min_by_key(|m| (facts.objection(m).is_some(), !facts.is_well(m), m.behind, m.id))
                 .ok_or_else(|| {
-                    AdminError::new(Kind::ClusterState, "there is no other data node")
-                        .hint("add one")
-                        .with("ha generate-keys")
+                    AdminError::new(Kind::ClusterState, "there is no other data node").hint("add one").with("ha invite")
                 })?,
         };
         let deadline = began + if facts.problems(target).contains(&Problem::Unchecked) { FIRST_PROBE } else { SETTLE };

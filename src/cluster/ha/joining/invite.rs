@@ -1,4 +1,4 @@
-//! Opens the cluster for new nodes: `ha generate-keys`.
+//! Opens the cluster for new nodes: `ha invite`.
 
 use super::pairing::{CODE_LIFE, MAX_NODES, PairingCodes, lacking};
 use crate::commands::{commit, internal};

@@ -53,7 +53,7 @@ fn makers(state: &State) -> BTreeSet<Digest32> {
 /// Why a join is refused.
 #[derive(Debug, thiserror::Error)]
 pub enum PairingError {
-    #[error("there is no valid pairing code; run `licraft ha generate-keys` on the active node to create one")]
+    #[error("there is no valid pairing code; run `licraft ha invite` on the active node to create one")]
     Closed,
     #[error("the pairing code is wrong; check it for typing mistakes, and use the newest code")]
     WrongCode,

@@ -129,7 +129,9 @@ pub(super) fn check(name: impl Into<String>, result: CheckResult, detail: impl I
 fn nodes(joined: &[Member], voters: usize, request: &Deploy, mode: PairMode) -> Check {
     let (result, detail): (_, String) = match (joined.len(), voters) {
         (0, 1) if request.vip.is_empty() => (Warning, "no node has joined: this stays a stand-alone server".into()),
-        (0, 1) => (Failed, "no node has joined; run `licraft ha generate-keys` and provision one".into()),
+        (0, 1) => {
+            (Failed, "no node has joined; run `licraft ha invite`, then `licraft ha join` on the new node".into())
+        }
         (1, 1) if joined[0].witness => (Failed, "only a witness has joined; provision a standby too".into()),
         (1, 1) if mode == PairMode::Strict => {
             (Warning, "two nodes without a witness: a crash of one stops service".into())

@@ -21,8 +21,8 @@ use std::sync::Arc;
 /// The folder for a copy of the old image, beside the set-aside data.
 const SCRATCH: &str = "image.copying";
 
-const PAIR_AGAIN: &str = "run `licraft ha generate-keys` on the converted node, then `licraft ha provision-standby \
-                          --replace` or `licraft ha provision-witness --replace` on each other node";
+const PAIR_AGAIN: &str = "run `licraft ha invite` on the converted node, then `licraft ha join ADDRESS --replace` \
+                          (with `--witness` for the witness) on each other node";
 
 /// Why a node with older data waits, and what to do.
 #[derive(Clone, Debug)]

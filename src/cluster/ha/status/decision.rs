@@ -200,7 +200,7 @@ fn next_steps(facts: &Facts, situation: &Situation<'_>) -> Vec<Step> {
         | Situation::Normal => Vec::new(),
         Situation::Uninitialised => only(
             Remedy::Provision,
-            "Run `licraft init` for a new server, `licraft ha provision-standby` to join a cluster, or `licraft \
+            "Run `licraft init` for a new server, `licraft ha join ADDRESS` to join a cluster, or `licraft \
              backup restore`.",
         ),
         Situation::OldData(_) => vec![Step::implied(here(Remedy::Repair))],

@@ -21,7 +21,7 @@ fn contradiction(judged: &judge::Facts, AdvisedStatus { status, advice, .. }: &A
     let advises = |action| advice.iter().any(|advice| advice.action == action);
     let advised: Vec<String> = advice.iter().filter(|a| !a.command.is_empty()).map(|a| a.command.join(" ")).collect();
     let read = commands(&status.verdict);
-    let is_advised = |command: &&str| advised.iter().any(|a| a == command) || *command == "ha generate-keys";
+    let is_advised = |command: &&str| advised.iter().any(|a| a == command) || *command == "ha invite";
     let safe: Vec<_> = judged.safe_to_promote().collect();
     let looks_fit = |name: &str| {
         status.nodes.iter().any(|node| node.name == name && node.state == NodeState::Online && node.trouble.is_none())

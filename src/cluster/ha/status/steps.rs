@@ -15,7 +15,7 @@ const CHECK_BALANCER: &str = "Check that the load balancer lists it and reaches 
 pub(super) const CHECK_NAME: &str = "Check DNS and the load balancer.";
 pub(super) const CHECK_TIEBREAKER: &str =
     "Check the tiebreaker, or choose another one with `licraft settings set tiebreaker ADDRESS`.";
-const ADD_STANDBY: &str = "A witness needs two data nodes: run `licraft ha generate-keys`, and provision a standby.";
+const ADD_STANDBY: &str = "A witness needs two data nodes: run `licraft ha invite`, and let a standby join.";
 const NEW_ADDRESS: &str = "If a node has a new address, correct DNS or run `licraft ha set-address NODE ADDRESS`.";
 
 /// One sentence of the verdict, and the same for scripts.

@@ -96,8 +96,7 @@ fn describe(facts: &Facts, situation: &Situation<'_>) -> String {
             let failing: String =
                 judged.failing_names().map(|(_, why)| format!(" Its name has stopped working: {why}.")).collect();
             format!(
-                "This is a stand-alone server. 0 failures tolerated. To add a standby, run `licraft ha \
-                 generate-keys`.{}{failing}",
+                "This is a stand-alone server. 0 failures tolerated. To add a standby, run `licraft ha invite`.{}{failing}",
                 unchecked(facts)
             )
         }
