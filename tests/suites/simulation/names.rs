@@ -86,7 +86,7 @@ pub async fn boot_without_dns(world: &World) -> Result<()> {
         unresolved.count() == world.nodes.len() - 1
             && advises(status, Remedy::CheckDns)
             && !advises(status, Remedy::StartNode)
-            && !status.verdict.contains("promote")
+            && !advises(status, Remedy::Promote)
     };
     world.until_status(active, "that DNS is the cause", names_the_cause).await?;
     world.nodes.iter().try_for_each(|node| dns::set_resolver(node, Resolver::Slow))?;
