@@ -18,6 +18,8 @@ const SHORT: (&str, usize) = ("SHORT", 4);
 const LAST: (&str, usize) = ("LAST", 2);
 /// The lease in seconds. Its third is the longest pause of a waiter.
 const LEASE: u64 = 180;
+/// Far back in the queue of release 0.5.0, each turn of the short jobs takes one longest pause.
+const PATIENCE: Duration = Duration::from_secs(2 * (SHORT_JOBS / SHORT.1) as u64 * LEASE / 3);
 
 pub struct Backlog<'a> {
     system: &'a System,
@@ -108,7 +110,7 @@ impl<'a> Backlog<'a> {
 }
 
 fn take(job: &Client, tag: &str) -> Result<()> {
-    job.wait(one(tag), Duration::from_secs(2 * LEASE))?;
+    job.wait(one(tag), PATIENCE)?;
     ensure!(job.status().count(tag) == 1, "a job has no seat");
     Ok(())
 }

@@ -1,7 +1,7 @@
 //! Measures several sides in turns. The speed of a machine drifts, so only the ratio of neighbouring runs counts.
 
 use super::report::{Runs, number};
-use anyhow::Result;
+use anyhow::{Context, Result};
 
 /// One measurement.
 pub struct Figure {
@@ -37,7 +37,9 @@ pub fn measure<S>(
 ) -> Result<Vec<Paired>> {
     let mut rows = Vec::new();
     for (round, side) in order(sides.len(), rounds) {
-        for (n, Figure { what, unit, value }) in measure(&mut sides[side], round)?.into_iter().enumerate() {
+        let figures = measure(&mut sides[side], round);
+        let figures = figures.with_context(|| format!("in round {} of side {}", round + 1, side + 1))?;
+        for (n, Figure { what, unit, value }) in figures.into_iter().enumerate() {
             if n == rows.len() {
                 rows.push(Paired { what, unit, sides: vec![Runs::default(); sides.len()] });
             }
