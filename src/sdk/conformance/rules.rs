@@ -12,6 +12,7 @@ mod jobs;
 mod lies;
 mod models;
 mod requests;
+mod rotation;
 mod start;
 mod state;
 mod terms;
@@ -37,6 +38,7 @@ pub fn rules() -> Vec<Rule> {
     [
         requests::RULES,
         trust::RULES,
+        rotation::RULES,
         time::RULES,
         models::RULES,
         terms::RULES,

@@ -1,18 +1,19 @@
 //! The real rules and the real product port of a server, in memory, with a clock that can be moved.
 
 use agent::message::{ANSWER_TYP, PATHS, thumbprint};
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 use ledger::{Ledger, MemoryLedger};
 use license::{
-    AccountId, AccountKeys, AccountRequest, Billing, Command, Entitlement, Member, Meter, Millis, Outcome, OverUse,
-    Policy, Role, Sealed, State, Term, User,
+    AccountId, AccountKeys, AccountRequest, Billing, ClusterCa, Command, Entitlement, MAX_FORMER_CAS, Member, Meter,
+    Millis, Outcome, OverUse, Policy, Resealed, Role, ServerCertificate, State, Term, Token, User,
 };
 use pki::PkiError;
 use pki::ca::{Authority, Leaf, Purpose, csr};
 use pki::jws::{Algorithm, Header, Jws, SigningKey};
-use pki::seal::Sealer;
+use pki::seal::{Sealer, fresh_key};
 use product::{ProductContext, Serving};
 use serde_json::Value;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use tower::ServiceExt;
 
@@ -155,7 +156,8 @@ impl Server {
     /// The same, but it knows only what a release with this data format version knows.
     pub(crate) fn with_data_version(version: u64) -> Result<Self> {
         let (memory, sealer, now) = (MemoryLedger::new(Arc::new(machine::now), ()), Sealer::generate(), machine::now());
-        let administrator = User::new("admin".into(), Role::SystemAdministrator, Sealed(vec![1]), false);
+        let password = sealer.seal(User::PASSWORD_CONTEXT, b"no password has this hash");
+        let administrator = User::new("admin".into(), Role::SystemAdministrator, password, false);
         must(&memory, Command::Initialize { server_uid: "00".repeat(16), administrator })?;
         must(&memory, Command::UseDataVersion { version })?;
         let request = AccountRequest {
@@ -191,7 +193,7 @@ impl Server {
         let token = |text: &str| Command::CreateToken {
             va,
             hash: product::token_hash(text),
-            sealed: sealer.seal("token", text.as_bytes()),
+            sealed: sealer.seal(Token::CONTEXT, text.as_bytes()),
             description: String::new(),
             expires_days: 365,
             max_uses: 0,
@@ -228,6 +230,35 @@ impl Server {
     pub fn continue_from(&mut self, state: Arc<State>) {
         self.memory.replace(state);
         self.router = product::router(self.context.clone());
+    }
+
+    /// Replaces the keys as a cluster does. Returns the TLS CA that follows `former`.
+    pub(crate) fn rotate_keys(&self, former: &Authority) -> Result<Authority> {
+        let sealer = &self.context.sealer;
+        let previous = sealer.in_force();
+        let key = sealer.add(fresh_key());
+        ensure!(sealer.put_in_force(key), "the server of the run has lost its new key");
+
+        let now = machine::now();
+        let ca = Authority::self_signed(&format!("TLS CA {}", hex::encode(key)), 3_000, now)?;
+        let link = former.cross_sign(&ca, now, 3_000, u8::try_from(MAX_FORMER_CAS)?)?;
+        let cluster_ca = ClusterCa {
+            certificate: ca.cert_der().into(),
+            bridges: Vec::new(),
+            key: sealer.seal(ServerCertificate::CA_KEY_CONTEXT, ca.key_pkcs8()),
+        };
+        let begin = Command::BeginResealing { key, previous, cluster_ca, server_key: None, node_keys: BTreeMap::new() };
+        let former = former.cert_der().into();
+        must(&self.memory, Command::WithCaLink { former, link: link.clone(), command: begin.into() })?;
+
+        let mut secrets = Vec::new();
+        for (place, old) in self.state().sealed_before() {
+            let new = sealer.seal(place.context(), &sealer.open(place.context(), old)?);
+            secrets.push(Resealed { place, old: old.clone(), new });
+        }
+        must(&self.memory, Command::Reseal { secrets })?;
+        must(&self.memory, Command::EndResealing { key })?;
+        Ok(Authority::from_parts(link, ca.key_pkcs8().to_vec().into())?)
     }
 
     pub fn answer(&self, body: &[u8]) -> Result<Reply> {

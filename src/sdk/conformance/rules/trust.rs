@@ -35,7 +35,7 @@ pub(super) const RULES: &[Rule] = &[
 ];
 
 /// The agent must ignore the answer that `forge` makes, and ask again.
-fn forged(run: &mut Run, what: &str, forge: impl FnOnce(&Run, Value) -> Result<Reply>) -> Result<()> {
+pub(super) fn forged(run: &mut Run, what: &str, forge: impl FnOnce(&Run, Value) -> Result<Reply>) -> Result<()> {
     run.start("state")?;
     if run.finish()? == "ok unregistered" {
         run.register()?;
