@@ -260,6 +260,10 @@ impl SyncControl for Node {
         self.upstream()?.approve(account, actor).await
     }
 
+    async fn approve_locally(&self, account: AccountId, actor: &str) -> Result<(), AdminError> {
+        self.upstream()?.approve_locally(account, actor).await
+    }
+
     async fn export_request(&self, account: AccountId, actor: &str) -> Result<Asked, AdminError> {
         self.upstream()?.export(account, actor).await
     }

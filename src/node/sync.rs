@@ -43,8 +43,8 @@ impl UpstreamKeeper {
         let Settings { proxy, proxy_login, named, .. } = state.settings();
         let Some(pem) = state.vendor(id).map(|vendor| vendor.root) else {
             return Err(AdminError::new(Kind::State, "no vendor root was imported, so central cannot be trusted")
-                .run("vendor add STRING")
-                .then(" with the vendor string from your vendor"));
+                .hint("enter your vendor's invitation")
+                .with("connect"));
         };
         let outgoing = Outgoing::SETTINGS.map(|key| named.get(key).cloned());
         let way = (pem.to_owned(), proxy.clone(), proxy_login.clone(), outgoing);
@@ -86,7 +86,7 @@ impl UpstreamKeeper {
                 }
             }
             if let Some((upstream, _)) = running.values().next().filter(|_| serves)
-                && let Err(error) = upstream.want_certificate().await
+                && let Err(error) = upstream.renew_certificate().await
             {
                 tracing::warn!(%error, "a new certificate could not be requested; trying again");
             }
@@ -152,6 +152,10 @@ impl UpstreamKeeper {
             other => other.map_err(not_registered),
         }
     }
+
+    pub(crate) async fn approve_locally(&self, account: AccountId, actor: &str) -> Result<(), AdminError> {
+        self.of_account(account)?.approve_locally(account, actor).await.map_err(|e| failed("approved", e))
+    }
 }
 
 fn not_registered(error: UpstreamError) -> AdminError {
@@ -173,7 +177,7 @@ fn not_exchanged(what: &str, error: UpstreamError) -> AdminError {
         UpstreamError::Response(_) => Kind::Invalid,
         _ => Kind::State,
     };
-    AdminError::new(kind, what).because(error.to_string())
+    AdminError::new(kind, what).because(error.to_string()).at(error.refused_field().unwrap_or_default())
 }
 
 fn not_imported(error: UpstreamError) -> AdminError {

@@ -1,14 +1,15 @@
 //! `licraft account`.
 
 use super::Context;
+use super::console::errln;
 use super::error::CliError;
 use super::output::{Row, print_one};
 use super::place::Search;
 use super::terminal::{Spinner, Yes, secret};
 use clap::Subcommand;
 use proto::admin::{
-    AccountReasonRequest, AccountRef, AccountStatus, AccountsClient, CorrectAccountRequest, DeleteAccountRequest,
-    ListAccountsRequest, RequestAccountRequest, SetContactRequest,
+    Account, AccountReasonRequest, AccountRef, AccountStatus, AccountsClient, CorrectAccountRequest,
+    DeleteAccountRequest, ListAccountsRequest, RequestAccountRequest, SetContactRequest,
 };
 use std::process::ExitCode;
 
@@ -16,8 +17,9 @@ use std::process::ExitCode;
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
   licraft account list
-  licraft account request TEST --smart-account example.com --virtual-account DEFAULT --code CODE
-  licraft account approve TEST")]
+  licraft account show TEST
+
+To create an account, run `licraft connect` with your vendor's invitation.")]
 pub struct Args {
     #[command(subcommand)]
     verb: Verb,
@@ -31,7 +33,7 @@ enum Verb {
     /// Show one account.
     #[command(after_help = "Examples:\n  licraft account show TEST")]
     Show(Named),
-    /// Request a new account.
+    /// Request a new account without an invitation.
     #[command(
         after_help = "Examples:\n  licraft account request TEST --smart-account example.com --virtual-account DEFAULT"
     )]
@@ -182,6 +184,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
             drop(spinner);
             context.done(&done, &account);
             if account.status() == AccountStatus::Approved {
+                warn_of_failed_registration(&account);
                 context.say(
                     "It becomes active when central responds. If central cannot be reached, synchronize offline with \
                      `licraft sync export-request FILE`. Without a registration code, the vendor must approve it \
@@ -228,7 +231,15 @@ async fn correct(args: Corrected, context: &Context) -> Result<(), CliError> {
         _ => "is active",
     };
     context.done(&format!("Account {} was corrected and {next}.", account.name), &account);
+    warn_of_failed_registration(&account);
     Ok(())
+}
+
+/// This is no error: the change is made, the server keeps trying, and an air-gapped site continues with files.
+fn warn_of_failed_registration(account: &Account) {
+    if account.status() == AccountStatus::Approved && !account.status_reason.is_empty() {
+        errln!("Warning: the account is not registered with central yet: {}", account.status_reason);
+    }
 }
 
 async fn delete(args: Deleted, context: &Context) -> Result<(), CliError> {

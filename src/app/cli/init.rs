@@ -1,13 +1,14 @@
 //! `licraft init`.
 
 use super::Context;
+use super::connect::when_started;
 use super::error::CliError;
 use super::output::{Format, Row, cell, print_one, put};
 use super::password::PasswordFile;
 use proto::admin::{ClusterClient, InitializeRequest, StatusRequest};
 use std::process::ExitCode;
 
-/// Initialise a new stand-alone node: create its keys and the first administrator.
+/// Set up a new server on this node: create its keys and the first administrator.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
   licraft init
@@ -26,7 +27,7 @@ pub struct Args {
 
 pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
     // Connect first, so that the user does not type a password when no node answers.
-    let client = context.client().await?;
+    let client = when_started(async || context.client().await).await?;
     let password = args.password.password(&args.administrator)?;
     let request = InitializeRequest {
         administrator: args.administrator.clone(),
@@ -39,8 +40,8 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
         let status = client.direct(StatusRequest {}, ClusterClient::status).await?;
         put(&format!("{}\nWeb UI: {}\n", status.verdict, reply.pages));
         put(&format!("Administrator: {}\n{}", args.administrator, password.line()));
-        put("Next: `licraft ha generate-keys`. It prints the commands for the other nodes.\n");
-        put("For a stand-alone server, continue with `licraft vendor add`.\n");
+        put("Next: `licraft connect INVITATION`, with the invitation from your vendor.\n");
+        put("To add a standby, now or later: `licraft ha invite`.\n");
     } else {
         let row = Row::new()
             .with("serverUid", cell(reply.server_uid))

@@ -232,7 +232,7 @@ async fn export(file: &Path, of: Of, context: &Context) -> Result<ExitCode, CliE
     let what = if number == 0 { "registration".to_owned() } else { format!("synchronization {number}") };
     let file = input::shell::word(file.display());
     context.say(&format!(
-        "The request for the {what} of account {account} is in {file}.\nNext: run `licraft central answer {file} \
+        "The request for the {what} of account {account} is in {file}.\nNext: run `licraft central respond {file} \
          RESPONSE` on central, then `licraft sync import-response RESPONSE` here."
     ));
     if also_sent {
@@ -247,7 +247,7 @@ async fn export(file: &Path, of: Of, context: &Context) -> Result<ExitCode, CliE
     Ok(ExitCode::SUCCESS)
 }
 
-fn not_written(file: &Path, error: &std::io::Error) -> CliError {
+pub fn not_written(file: &Path, error: &std::io::Error) -> CliError {
     let hint = match error.kind() {
         std::io::ErrorKind::AlreadyExists => "choose another name, or remove it first",
         _ => "use a directory that you can write to",

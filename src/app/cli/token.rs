@@ -29,7 +29,7 @@ pub struct Args {
 
 #[derive(Subcommand, Debug)]
 enum Verb {
-    /// Create a token and print the command that registers a product with it.
+    /// Create a token and print its connection string.
     #[command(after_help = "Examples:
   licraft token create --account TEST --virtual-account Lab --expires-days 7
   TOKEN=$(licraft token create --account TEST -o plain | cut -f2)
@@ -78,20 +78,20 @@ struct CreateArgs {
     #[arg(long, value_name = "N", default_value_t = TOKEN_USES)]
     max_uses: u64,
     /// Allow export-controlled functionality on products registered with it.
-    #[arg(long)]
+    #[arg(long, help_heading = "Advanced")]
     export_controlled: bool,
     /// Serial number of a registered device to replace, for example after a reset. The token can then be used once.
-    #[arg(long, value_name = "SERIAL", conflicts_with = "max_uses")]
+    #[arg(long, value_name = "SERIAL", conflicts_with = "max_uses", help_heading = "Advanced")]
     replace: Option<String>,
     /// Create a token for jobs, which hold only floating seats and are removed when their lease expires. --max-uses
     /// limits the number of concurrent jobs.
     #[arg(long, conflicts_with = "replace")]
     ephemeral: bool,
     /// Assign the token's products to this user, regardless of the user that they send.
-    #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
+    #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new(), help_heading = "Advanced")]
     user: Option<String>,
     /// Assign the token's products to this group. The user and host name that they send match no other group.
-    #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
+    #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new(), help_heading = "Advanced")]
     group: Option<String>,
 }
 

@@ -12,8 +12,10 @@ use std::process::ExitCode;
 /// Manage the vendors whose licenses this server distributes.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
-  licraft vendor add licraft+vendor://central.example.com:9444/ROOT
-  licraft vendor list")]
+  licraft vendor list
+  licraft vendor set Acme --share-demand true
+
+To add a vendor, run `licraft connect` with its invitation.")]
 pub struct Args {
     #[command(subcommand)]
     verb: Verb,
@@ -21,7 +23,7 @@ pub struct Args {
 
 #[derive(Subcommand, Debug)]
 enum Verb {
-    /// Add a vendor. Existing vendors and their accounts are not affected.
+    /// Add a vendor without an invitation. Existing vendors and their accounts are not affected.
     #[command(after_help = "Examples:
   licraft vendor add licraft+vendor://central.example.com:9444/ROOT
   licraft vendor add @vendor-root.pem --url https://central.example.com:9444")]
@@ -127,7 +129,8 @@ async fn add(args: AddArgs, context: &Context) -> Result<(), CliError> {
     let done = format!(
         "Vendor {} is trusted.\nCentral: {central}\nRoot fingerprint: {}\n\
          Denials, waits and purchase advice: {sharing} with the vendor\n\
-         Next, run `licraft account request NAME --vendor {}` with the names and the code from the vendor.",
+         Next, run `licraft connect` with an invitation. With only a registration code, run \
+         `licraft account request NAME --vendor {}`.",
         vendor.name,
         vendor.fingerprint,
         word(&vendor.name)

@@ -33,6 +33,7 @@ use proto::admin::doctor_server::DoctorServer;
 use proto::admin::events_server::EventsServer;
 use proto::admin::groups_server::GroupsServer;
 use proto::admin::instances_server::InstancesServer;
+use proto::admin::invitations_server::InvitationsServer;
 use proto::admin::license_summaries_server::LicenseSummariesServer;
 use proto::admin::licenses_server::LicensesServer;
 use proto::admin::notices_server::NoticesServer;
@@ -93,6 +94,8 @@ pub struct Service {
     pub(super) checking: Arc<Semaphore>,
     /// Locked from reading the settings until their commit, because the command replaces all of them.
     pub(super) changing_settings: Arc<tokio::sync::Mutex<()>>,
+    /// Locked from the search for an invitation's account or token until its creation, but never while central is asked.
+    pub(super) accepting_invitation: Arc<tokio::sync::Mutex<()>>,
     pub(super) directory_cache: Arc<connectors::directory::Cache>,
     pub(super) pauses: Arc<crate::jobs::notices::Pauses>,
     /// See [`Self::show_own_alert`].
@@ -122,6 +125,7 @@ impl Service {
             looking: Arc::new(Semaphore::new(1)),
             checking: Arc::new(Semaphore::new(1)),
             changing_settings: Arc::default(),
+            accepting_invitation: Arc::default(),
             directory_cache: Arc::default(),
             pauses: Arc::default(),
             own_alert: Arc::default(),
@@ -158,6 +162,7 @@ impl Service {
             .add_service(TokensServer::new(self.clone()))
             .add_service(TokenLimitsServer::new(self.clone()))
             .add_service(VendorsServer::new(self.clone()))
+            .add_service(InvitationsServer::new(self.clone()))
             .add_service(LicensesServer::new(self.clone()))
             .add_service(SeatsServer::new(self.clone()))
             .add_service(WaitersServer::new(self.clone()))
@@ -394,6 +399,13 @@ impl Call {
         let (id, caller) = (request_id(&request)?, Caller::behind(&request)?);
         let expected = request.extensions().get().cloned();
         Ok((Self { caller, id, expected }, request.into_inner()))
+    }
+
+    /// A request of the same caller, for a call that is one step of this one.
+    pub fn nested<T>(&self, message: T) -> Request<T> {
+        let mut request = Request::new(message);
+        request.extensions_mut().insert(self.caller.clone());
+        request
     }
 
     /// The state as the caller sees it.

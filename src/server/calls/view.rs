@@ -42,8 +42,8 @@ impl<'a> View<'a> {
             return match (accounts.next(), accounts.next()) {
                 (Some(only), None) => Ok(only),
                 (None, _) => Err(AdminError::new(Kind::NotFound, "there is no account yet")
-                    .hint("create one")
-                    .with("account request")),
+                    .hint("enter your vendor's invitation")
+                    .with("connect")),
                 _ => Err(AdminError::new(Kind::Invalid, "there are several accounts")
                     .hint("choose one with --account; ")
                     .command("account list")

@@ -6,8 +6,8 @@ use super::schedule;
 use super::vendor_root::VendorRoot;
 use crate::later_changes::{self, LaterChange};
 use documents::{
-    Body, Der, Digest, DocumentError, LicenseTerms, Owner, RegistrationRequest, RegistrationResponse, Response,
-    SyncRequest, SyncResponse, Unverified, Verified, WithOwner,
+    Body, Der, Digest, DocumentError, LicenseTerms, Owner, RefusalReason, RegistrationRequest, RegistrationResponse,
+    Response, SyncRequest, SyncResponse, Unverified, Verified, WithOwner,
 };
 use ledger::{Ledger, ProposeError};
 use license::{
@@ -64,6 +64,20 @@ impl UpstreamError {
             Self::Link(e) => e.may_pass(),
             Self::Propose(e) => !matches!(e, ProposeError::NotActive { .. } | ProposeError::Stopped { .. }),
             _ => false,
+        }
+    }
+
+    /// The field of the account's request that central does not accept.
+    #[must_use]
+    pub const fn refused_field(&self) -> Option<&'static str> {
+        use RefusalReason as R;
+        let Self::Link(LinkError::Refused { reason, .. }) = self else { return None };
+        match reason {
+            // A code also reconnects an account that central has lost, or whose keys it does not know.
+            R::CodeInvalid | R::AccountUnknown | R::Signature => Some("code"),
+            R::AccountExists => Some("name"),
+            R::SmartAccountUnknown | R::VirtualAccountBound => Some("virtual_account"),
+            _ => None,
         }
     }
 }
@@ -159,13 +173,19 @@ impl Upstream {
     /// # Errors
     /// When the account is not waiting for approval, or the registration failed.
     pub async fn approve_account(&self, id: AccountId, actor: &str) -> Result<()> {
+        self.approve_locally(id, actor).await?;
+        self.register(id, actor).await
+    }
+
+    /// Creates the keys of a requested account and commits its approval, without contacting central.
+    pub async fn approve_locally(&self, id: AccountId, actor: &str) -> Result<()> {
         if self.account(id)?.status == AccountStatus::Requested {
-            self.want_certificate().await?;
+            self.renew_certificate().await?;
             self.keep_key().await?;
             let keys = self.make_keys(&self.account(id)?)?;
             self.commit(actor, Command::ApproveAccount { account: id, keys }).await?;
         }
-        self.register(id, actor).await
+        Ok(())
     }
 
     /// Registers an approved account with central over the network. Does nothing if it is already registered.
@@ -279,7 +299,7 @@ impl Upstream {
     /// When the account has nothing to synchronize.
     pub async fn begin_sync(&self, id: AccountId, actor: &str) -> Result<Vec<u8>> {
         if self.account(id)?.sync.outstanding.is_none() {
-            self.want_certificate().await?;
+            self.renew_certificate().await?;
             self.renew_keys(id).await?;
             self.note_advice(id).await?;
             self.commit(actor, Command::BeginSync { account: id }).await?;
@@ -287,6 +307,17 @@ impl Upstream {
         let (account, outstanding) = self.outstanding(id)?;
         let (request, key) = self.signed_sync(&account, &outstanding)?;
         Ok(documents::sign::<SyncRequest>(&self.payload(&account, &request)?, &key, Header::default())?)
+    }
+
+    /// As [`Self::want_certificate`], but only for a server whose products may rely on central's issuer.
+    ///
+    /// # Errors
+    /// As [`Self::want_certificate`].
+    pub async fn renew_certificate(&self) -> Result<()> {
+        if !self.ledger.state().uses_central_certificate() {
+            return Ok(());
+        }
+        self.want_certificate().await
     }
 
     /// Makes the next synchronization request a new certificate for the product port, if the names have changed or the

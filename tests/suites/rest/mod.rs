@@ -1,5 +1,6 @@
 //! Tests the REST API: tokens, the incumbent's formats, permissions, and the API description with a schema fuzzer.
 
+mod invitations;
 mod passwords;
 mod privacy;
 mod registration_tokens;

@@ -16,7 +16,7 @@ pub(super) fn wanted(state: &State, now: Millis) -> Vec<Alert> {
             raised: state.now(),
             due: None,
             message: format!("A product with no {} got \"{}\", although the rule \"{rule}\" might apply to it.", missing.attribute(), license.name),
-            action: "`licraft seat rules` names the product. Update it, or deny such products with `licraft seat deny-unidentified`.".to_owned(),
+            action: "`licraft rules list` names the product. Update it, or deny such products with `licraft rules deny-unidentified`.".to_owned(),
             acknowledged: None,
         })
     });

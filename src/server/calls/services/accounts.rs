@@ -156,13 +156,13 @@ impl Service {
     }
 
     /// The answer to a change: the current account.
-    fn account(&self, id: Option<AccountId>) -> Result<Account, AdminError> {
+    pub(super) fn account(&self, id: Option<AccountId>) -> Result<Account, AdminError> {
         let state = self.state();
         let account = id.and_then(|id| state.account(id)).ok_or_else(|| gone("account"))?;
         Ok(message(&state, account))
     }
 
-    fn sealed_code(&self, typed: &str) -> Result<license::Sealed, AdminError> {
+    pub(super) fn sealed_code(&self, typed: &str) -> Result<license::Sealed, AdminError> {
         let code = RegistrationCode::parse(typed).map_err(|_| {
             AdminError::new(Kind::Invalid, "that is not a registration code")
                 .at("code")

@@ -169,7 +169,7 @@ pub(super) fn check(view: View<'_>, request: &SetAllocationRuleRequest) -> Resul
 
 /// The command that makes a reservation of this license possible.
 pub(super) fn overage_command(view: View<'_>, license: &license::License) -> String {
-    let command = format!("license overage {} refuse", input::shell::word(&license.tag));
+    let command = format!("rules overage {} refuse", input::shell::word(&license.tag));
     if view.account_with("", &license.tag).is_ok() {
         return command;
     }

@@ -20,6 +20,7 @@ mod files;
 mod groups;
 mod health;
 mod instances;
+mod invitations;
 mod license_summary;
 pub(crate) mod licenses;
 mod notices;
@@ -42,9 +43,11 @@ pub use rule_request::{rule_kind, seat_rule_kind};
 pub use users::{check_name, user_message};
 pub use vendors::read_vendor_string;
 
+use input::name::look;
 use net::{AdminError, Kind};
 use operations::{Progress, Told};
 use proto::calls::Replies;
+use std::collections::BTreeSet;
 use tokio::sync::mpsc::{self, UnboundedReceiver};
 use tokio_stream::StreamExt;
 use tokio_stream::wrappers::{ReceiverStream, UnboundedReceiverStream};
@@ -89,6 +92,13 @@ fn usually_by(name: &str, sort: &mut String) {
     if sort.trim().is_empty() {
         *sort = name.to_owned();
     }
+}
+
+/// `name`, with a number if one of `taken` looks the same.
+fn unused_name(name: &str, taken: impl Iterator<Item = impl AsRef<str>>) -> String {
+    let taken: BTreeSet<_> = taken.map(|other| look(other.as_ref())).collect();
+    let mut candidates = std::iter::once(name.to_owned()).chain((2..).map(|number: u32| format!("{name} {number}")));
+    candidates.find(|candidate| !taken.contains(&look(candidate))).unwrap_or_default()
 }
 
 /// The error for a change that was carried out, but whose record no longer exists.

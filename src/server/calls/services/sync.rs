@@ -155,6 +155,8 @@ fn change(change: license::EntitlementChange) -> EntitlementChange {
 fn message(state: &State, account: &Account) -> Synchronization {
     let sync = &account.sync;
     let (last_failure, last_failure_reason) = sync.last_failure.clone().unzip();
+    // Until the account is registered, its exchanges with central are attempts to register.
+    let registration_failure = (account.status == AccountStatus::Approved).then(|| account.status_reason.clone());
     let (next, trigger) = upstream::schedule::plan(state, account).unzip();
     Synchronization {
         account_id: account.id.0,
@@ -168,7 +170,7 @@ fn message(state: &State, account: &Account) -> Synchronization {
         due: time(sync.due),
         status: synchronization_status(account).map(Into::into),
         last_failure: time(last_failure),
-        last_failure_reason: last_failure_reason.unwrap_or_default(),
+        last_failure_reason: last_failure_reason.or(registration_failure).unwrap_or_default(),
         schedule: sync.schedule.to_string(),
         next: time(next),
         next_reason: next_reason(state, account, trigger).to_owned(),

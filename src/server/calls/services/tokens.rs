@@ -51,30 +51,7 @@ impl proto::calls::Tokens for Service {
         };
         let id = self.change(&call, command).await?;
         // From the record, so that a repeated call has the first token.
-        let state = self.state();
-        let made = state.token(TokenId(id)).ok_or_else(|| gone("token"))?;
-        let (token, expires) = (reveal(&sealer, made)?, time(made.expiry()));
-        let ca = pins(&self.authorities(&state));
-        let url = self.product_url(&state);
-        let (verb, rest) =
-            if made.ephemeral { ("run", " --license TAG=1 --wait -- COMMAND") } else { ("register", "") };
-        let register =
-            format!("LICRAFT_TOKEN={token} licraft agent {verb} --url {} --ca {ca}{rest}", input::shell::word(&url));
-        let connection = agent::ConnectionString::new(&url, &ca, &token, made.ephemeral).to_string();
-        let fixes_holder = !made.user.is_empty() || made.group.is_some();
-        Ok(CreateTokenReply {
-            id,
-            connection,
-            token,
-            expires,
-            url,
-            ca,
-            register,
-            ephemeral: made.ephemeral,
-            fixes_holder,
-            variable: variable(&state, made),
-            limits: made.limits(),
-        })
+        self.token_reply(&sealer, TokenId(id))
     }
 
     async fn list(&self, request: Request<ListTokensRequest>) -> Result<ListTokensReply, AdminError> {
@@ -178,6 +155,34 @@ fn may_replace(view: View<'_>, va: VirtualAccountId, serial_number: &str) -> Res
 }
 
 impl Service {
+    /// The token with all that a product needs to register.
+    pub(super) fn token_reply(&self, sealer: &Sealer, id: TokenId) -> Result<CreateTokenReply, AdminError> {
+        let state = self.state();
+        let made = state.token(id).ok_or_else(|| gone("token"))?;
+        let (token, expires) = (reveal(sealer, made)?, time(made.expiry()));
+        let ca = pins(&self.trust_anchors(&state));
+        let url = self.product_url(&state);
+        let (verb, rest) =
+            if made.ephemeral { ("run", " --license TAG=1 --wait -- COMMAND") } else { ("register", "") };
+        let register =
+            format!("LICRAFT_TOKEN={token} licraft agent {verb} --url {} --ca {ca}{rest}", input::shell::word(&url));
+        let connection = agent::ConnectionString::new(&url, &ca, &token, made.ephemeral).to_string();
+        let fixes_holder = !made.user.is_empty() || made.group.is_some();
+        Ok(CreateTokenReply {
+            id: id.0,
+            connection,
+            token,
+            expires,
+            url,
+            ca,
+            register,
+            ephemeral: made.ephemeral,
+            fixes_holder,
+            variable: variable(&state, made),
+            limits: made.limits(),
+        })
+    }
+
     /// The URL for products, with the name in their certificate.
     fn product_url(&self, state: &State) -> String {
         let settings = state.settings();
@@ -196,8 +201,7 @@ impl Service {
         }
     }
 
-    /// The product port uses the authority that central has for this server. The cluster CA is the last resort, if the
-    /// certificate from central has expired.
+    /// The root certificates at which the product port's chain ends.
     pub(super) fn authorities(&self, state: &State) -> Vec<Vec<u8>> {
         let (own, central) = (self.own_authority(), state.server_certificate().issuer());
         own.map(|ca| ca.cert_der().to_vec()).into_iter().chain(central.map(<[u8]>::to_vec)).collect()
@@ -211,7 +215,7 @@ impl Service {
 }
 
 /// A short text for all these virtual accounts.
-fn named(places: &[(&Account, &VirtualAccount)]) -> String {
+pub(super) fn named(places: &[(&Account, &VirtualAccount)]) -> String {
     match places {
         [] => "no account".to_owned(),
         [(account, va)] => format!("{}/{}", account.name, va.name),

@@ -1,15 +1,13 @@
 //! The vendors whose centrals this server trusts.
 
-use super::{gone, page};
+use super::{gone, page, unused_name};
 use crate::service::{Call, Service};
 use crate::view::{id, missing};
 use documents::VendorString;
-use input::name::look;
 use input::shell::word;
 use license::{Account, AccountId, Action, Command, State, VendorId};
 use net::{AdminError, Kind};
 use proto::admin::{AddVendorRequest, ChangeVendorRequest, ListVendorsReply, ListVendorsRequest, Vendor, VendorRef};
-use std::collections::BTreeSet;
 use tonic::Request;
 use upstream::VendorRoot;
 
@@ -36,7 +34,7 @@ impl proto::calls::Vendors for Service {
         if let Some(id) = call.answered(&state) {
             return self.vendor(id?);
         }
-        if let Some(known) = state.vendors().find(|vendor| root_of(*vendor).as_ref() == Some(&root)) {
+        if let Some(known) = with_root(&state, &root) {
             return repeated(message(&state, known), name, &url, request.share_demand);
         }
         let is_shared_by_default = !state.has_privacy_choices();
@@ -133,13 +131,14 @@ impl Service {
                  may get no more purchases or renewals"
             )
         };
-        let why = format!("{accounts} {effect}. For another vendor, run `licraft vendor add` instead.");
+        let why =
+            format!("{accounts} {effect}. For another vendor, run `licraft connect` with its invitation instead.");
         let error = AdminError::new(Kind::State, "accounts depend on this vendor's root and URL").because(why);
         Err(error.at("force").hint("to confirm the change, set `force`"))
     }
 
     /// The response to a change: the current vendor.
-    fn vendor(&self, id: u64) -> Result<Vendor, AdminError> {
+    pub(super) fn vendor(&self, id: u64) -> Result<Vendor, AdminError> {
         let state = self.state();
         Ok(message(&state, state.vendor(VendorId(id)).ok_or_else(|| gone("vendor"))?))
     }
@@ -160,13 +159,13 @@ pub fn read_vendor_string(text: &str) -> Result<(VendorRoot, String), AdminError
     Ok((read_root(&string.root)?, string.url))
 }
 
-fn read_root(file: &[u8]) -> Result<VendorRoot, AdminError> {
+pub(super) fn read_root(file: &[u8]) -> Result<VendorRoot, AdminError> {
     VendorRoot::from_pem(file).map_err(|error| {
         AdminError::new(Kind::Invalid, "this is not a vendor root certificate").because(error.to_string()).at("root")
     })
 }
 
-fn checked_url(text: &str) -> Result<String, AdminError> {
+pub(super) fn checked_url(text: &str) -> Result<String, AdminError> {
     let checked = crate::settings::CENTRAL_URL.checked(input::typed::trim(text));
     checked.map_err(|why| AdminError::new(Kind::Invalid, "this is not a central URL").because(why).at("url"))
 }
@@ -201,10 +200,7 @@ fn repeated(known: Vendor, name: &str, url: &str, share_demand: Option<bool>) ->
 
 /// The name in the root, with a number if it is taken. Two centrals may both have kept the default name.
 fn free_name(state: &State, root: &VendorRoot) -> String {
-    let own = root.vendor_name();
-    let taken: BTreeSet<_> = state.vendors().map(|vendor| look(&name_of(vendor))).collect();
-    let mut candidates = std::iter::once(own.clone()).chain((2..).map(|number: u32| format!("{own} {number}")));
-    candidates.find(|name| !taken.contains(&look(name))).unwrap_or_default()
+    unused_name(&root.vendor_name(), state.vendors().map(name_of))
 }
 
 /// See [`Command::SetVendor`].
@@ -238,12 +234,16 @@ pub(super) fn find<'a>(state: &'a State, name: &str) -> Result<license::Vendor<'
     state.vendors().find(is_meant).ok_or_else(|| missing("vendor", name, "vendor list").at("vendor"))
 }
 
+pub(super) fn with_root<'a>(state: &'a State, root: &VendorRoot) -> Option<license::Vendor<'a>> {
+    state.vendors().find(|vendor| root_of(*vendor).as_ref() == Some(root))
+}
+
 /// Each root was checked before it was stored.
 fn root_of(vendor: license::Vendor<'_>) -> Option<VendorRoot> {
     VendorRoot::from_pem(vendor.root.as_bytes()).ok()
 }
 
-fn name_of(vendor: license::Vendor<'_>) -> String {
+pub(super) fn name_of(vendor: license::Vendor<'_>) -> String {
     if vendor.name == license::Vendor::UNNAMED
         && let Some(root) = root_of(vendor)
     {

@@ -1,5 +1,7 @@
 //! The first steps on a new server, and adding a standby.
 
+mod connect;
+
 use super::availability::nodes;
 use super::{account_correction, accounts, register, vendors};
 use crate::App;
@@ -18,7 +20,7 @@ use proto::calls::{Accounts, Cluster, Settings};
 use std::sync::Arc;
 use std::time::Duration;
 use upstream::VendorRoot;
-use web::cell::{Cell, link, prose};
+use web::cell::{Cell, link};
 use web::cells;
 use web::fields::{Field, Fields, SHOWN, field, hidden, merge};
 use web::routing::{get, post};
@@ -36,6 +38,8 @@ const PAGE_ARRIVES: Duration = Duration::from_secs(1);
 pub fn routes() -> Router<Arc<App>> {
     Router::new()
         .route(HREF, get(show))
+        .merge(connect::routes())
+        // No page has these three forms any more, but scripts may still send them.
         .route("/setup/vendor", post(trust))
         .route("/setup/account", post(request))
         .route("/setup/account/{id}", post(correct))
@@ -56,7 +60,7 @@ pub fn is_fresh(state: &State) -> bool {
 #[template(path = "setup.html")]
 struct StepsPage {
     shell: Shell,
-    steps: [(&'static str, Cell); 3],
+    steps: [(&'static str, Cell); 2],
     /// The first step that is not done, and its form.
     current: usize,
     form: Option<Fields>,
@@ -83,47 +87,23 @@ pub async fn steps(app: &App, viewer: &Viewer, entered: Entered) -> Response {
 }
 
 fn steps_page(state: &State, viewer: &Viewer, entered: Entered, survives: &str) -> Response {
-    let root = state.vendors().next().and_then(|vendor| VendorRoot::from_pem(vendor.root.as_bytes()).ok());
     let with = |wanted: &[AccountStatus]| state.accounts().find(|account| wanted.contains(&account.status));
-    let (active, waiting) =
-        (with(&[AccountStatus::Active]), with(&[AccountStatus::Requested, AccountStatus::Approved]));
+    let active = with(&[AccountStatus::Active]);
+    let waiting = with(&[AccountStatus::Requested, AccountStatus::Approved]);
     let (current, form) = match active {
-        None if root.is_none() => {
-            (0, Some(Fields::new("", "/setup/vendor", "Continue", vendor_fields(state)).editing()))
-        }
-        None => match waiting {
-            None => (1, Some(accounts::request_form(state, "", "/setup/account"))),
-            // A form stops the updates of the page, so it is there only after an error.
-            Some(_) if entered.error.is_none() => (1, None),
-            Some(one) => (1, account_correction::form(state, viewer, one, format!("/setup/account/{}", one.id))),
-        },
-        Some(_) if is_fresh(state) => (2, Some(register::form(state, viewer))),
-        Some(_) => (3, None),
+        None => (0, Some(connect::form())),
+        Some(_) if is_fresh(state) => (1, Some(register::form(state, viewer))),
+        Some(_) => (2, None),
     };
-    let account = match active
-        .or(waiting)
-        .map(|account| (account, link(&account.name, format!("/accounts/{}", account.id))))
-    {
-        None => "The account receives its licenses from central, online or by exchanging files.".into(),
-        Some((_, name)) if active.is_some() => name.and("is active."),
-        Some((account, name)) if account.status == AccountStatus::Requested => {
-            name.and("is waiting for your approval.")
-        }
-        Some((account, name)) => name
-            .and("is waiting for central.")
-            .and(form.is_none().then(|| link("Correct the request", format!("/accounts/{}#code", account.id)).and("·")))
-            .and(link("Try again, or exchange files", format!("/synchronization/{}", account.id)))
-            .below(form.is_none().then(|| prose(&account.status_reason))),
-    };
-    let trusted = root.map_or("Enter the vendor string that your vendor gave you.".into(), |root| {
-        Cell::from(root.fingerprint()).class("mono").and(link("Change", "/vendors"))
-    });
+    let connection = active.or(waiting).map_or_else(
+        || "The invitation from your vendor connects this server, and fetches your licenses.".into(),
+        |account| connect::progress(state, account),
+    );
     let steps = [
-        ("Trust your vendor", trusted),
-        ("Request an account", account),
-        ("Register a product", "Create a token and copy the command that registers a product.".into()),
+        ("Connect to your vendor", connection),
+        ("Run a product", "A product needs only a connection string in its environment.".into()),
     ];
-    let mut shell = frame(state, viewer, "/", "Three steps to the first license").entered(entered);
+    let mut shell = frame(state, viewer, "/", "Two steps to the first license").entered(entered);
     let (form, backup_failure) = (form.map(|form| shell.filled(form)), super::backups::failure(state));
     let backups = state.settings().named.contains_key("backup-folder") && backup_failure.is_none();
     let data_nodes = state.members().filter(|member| !member.is_retired() && !member.witness).count();
@@ -246,12 +226,12 @@ async fn standby(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) ->
 async fn pair(Of(app): Of<Arc<App>>, Posted { viewer, .. }: Posted) -> Answer {
     let cluster = app.context.service.cluster(&viewer.require(Action::ManageCluster, Place::Server, &app.state())?);
     let made = cluster.generate_keys(None, &viewer.user.name, Progress::channel().0).await?;
-    let line = |(role, label)| {
+    let line = |(role, label, option)| {
         (
             role,
             label,
             format!(
-                "LICRAFT_PAIRING_CODE={} licraft ha provision-{role} --join {}",
+                "LICRAFT_PAIRING_CODE={} licraft ha join {}{option}",
                 made.code,
                 input::shell::word(&made.join_address)
             ),
@@ -264,7 +244,7 @@ async fn pair(Of(app): Of<Arc<App>>, Posted { viewer, .. }: Posted) -> Answer {
     let code = Copies {
         title: "Pairing code",
         says,
-        values: [("standby", "On the standby"), ("witness", "On the witness")].map(line).into(),
+        values: [("standby", "On the standby", ""), ("witness", "On the witness", " --witness")].map(line).into(),
     };
     standby_page(&app, &viewer, Some(code), Entered::default()).await
 }

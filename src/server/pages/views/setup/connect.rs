@@ -1,0 +1,124 @@
+//! Connect to a vendor: one field for the invitation, and the connection string or the files to exchange.
+
+use crate::App;
+use crate::act::{Answer, Entered, Posted};
+use crate::view::{Shell, Viewer, frame, when};
+use axum::extract::State as Of;
+use axum::{Extension, Router};
+use license::{Account, AccountStatus, Action, Place, State};
+use proto::admin::{AcceptInvitationReply, AcceptInvitationRequest};
+use proto::calls::Invitations;
+use std::sync::Arc;
+use upstream::VendorRoot;
+use web::cell::{Cell, link, prose};
+use web::fields::{Fields, field};
+use web::routing::{get, post};
+use web::shell::Copies;
+use web::table::{Table, column, numbers};
+use web::{cells, facts};
+
+const HREF: &str = "/connect";
+const OFFLINE: &str = "/connect/offline";
+
+pub fn routes() -> Router<Arc<App>> {
+    Router::new()
+        .route(HREF, get(show).merge(post(|app, posted| accept(app, posted, false))))
+        .route(OFFLINE, post(|app, posted| accept(app, posted, true)))
+}
+
+pub fn form() -> Fields {
+    let invitation = field("invitation", "Invitation")
+        .kind("textarea")
+        .required()
+        .with("spellcheck", "false")
+        .hint("It starts with licraft+invite://. On an air-gapped server, choose Connect offline.");
+    Fields::new("", HREF, "Connect", [invitation]).or(Some(("Connect offline", OFFLINE)))
+}
+
+/// How far the connection of an account has come.
+pub fn progress(state: &State, account: &Account) -> Cell {
+    let name = link(&account.name, format!("/accounts/{}", account.id));
+    let root = state.vendor(account.vendor).and_then(|vendor| VendorRoot::from_pem(vendor.root.as_bytes()).ok());
+    let status = match account.status {
+        AccountStatus::Requested => name.and("is waiting for your approval."),
+        AccountStatus::Approved => name
+            .and("is waiting for central.")
+            .and(link("Try again, or exchange files", format!("/synchronization/{}", account.id)))
+            .below(prose(&account.status_reason)),
+        _ => name.and("is active."),
+    };
+    status.below(root.map(|root| Cell::from("Vendor fingerprint:").and(Cell::from(root.fingerprint()).class("mono"))))
+}
+
+fn form_page(app: &App, viewer: &Viewer, entered: Entered) -> Answer {
+    let state = app.state();
+    viewer.require(Action::ManageAccounts, Place::Server, &state)?;
+    let lead = "An invitation adds the vendor, registers your account, and fetches your licenses. \
+                Enter it again to see its connection string.";
+    Ok(frame(&state, viewer, "/accounts", "Connect to a vendor").lead(lead).entered(entered).form(form()).page())
+}
+
+async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Answer {
+    form_page(&app, &viewer, Entered::default())
+}
+
+/// Shows the connection string at once, without another URL, so that it is in no log and no browser history.
+async fn accept(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted, offline: bool) -> Answer {
+    let request = AcceptInvitationRequest { invitation: form.text("invitation"), offline, ..Default::default() };
+    let reply = match Invitations::accept(&app.context.service, viewer.look(request)).await {
+        Ok(reply) => reply,
+        Err(error) => return form_page(&app, &viewer, Entered::refused(form, error)),
+    };
+    let page = if reply.request.is_some() { exchange_files } else { connected };
+    Ok(page(&app.state(), &viewer, &reply).page())
+}
+
+fn with_vendor(shell: Shell, reply: &AcceptInvitationReply) -> Shell {
+    let vendor = reply.vendor.clone().unwrap_or_default();
+    let account = reply.account.clone().unwrap_or_default();
+    let central = Cell::from(if vendor.url.is_empty() { "None: files are exchanged" } else { &vendor.url })
+        .below(reply.former_url.as_ref().map(|url| format!("before: {url}")));
+    let fingerprint =
+        Cell::from(vendor.fingerprint).class("mono").below("Compare it with the one that the vendor publishes.");
+    let next = reply.next_synchronization.map(|_| ("Next synchronization", when(&reply.next_synchronization).into()));
+    let facts = facts![
+        ("Vendor", vendor.name),
+        ("Fingerprint", fingerprint),
+        ("Central", central),
+        ("Account", link(account.name, format!("/accounts/{}", account.id)))
+    ];
+    shell.facts(facts.into_iter().chain(next))
+}
+
+fn connected(state: &State, viewer: &Viewer, reply: &AcceptInvitationReply) -> Shell {
+    let says = format!(
+        "Set it as {} in the environment of your products. It does not expire, so keep it secret.",
+        reply.variable()
+    );
+    let values = vec![("connection", "Connection string", reply.connection().to_owned())];
+    let columns = [column("License"), column("Tag"), column("Virtual Account"), numbers("Purchased")];
+    let rows = reply.licenses.iter().map(|row| cells![&row.license, &row.tag, &row.virtual_account, row.purchased]);
+    let licenses =
+        Table::small(&columns, rows).empty("No licenses yet. They arrive when the vendor has entered your order.");
+    let shell =
+        frame(state, viewer, "/accounts", "Connected").part(Some(Copies { title: "Run a product", says, values })).live(
+            &format!("/register?token={}", reply.token_id()),
+            Cell::from("Waiting for the first product…").class("big"),
+        );
+    with_vendor(shell.heading("Licenses").table(licenses), reply)
+}
+
+fn exchange_files(state: &State, viewer: &Viewer, reply: &AcceptInvitationReply) -> Shell {
+    let account = format!("/synchronization/{}", reply.account.as_ref().map_or(0, |account| account.id));
+    let download = Fields::new("", format!("{account}/request.json"), "Download request file", [])
+        .says("The vendor imports it at central, and sends you a response file.");
+    let import = Cell::from("Upload the response file on the").and(link("account's Synchronization page", account));
+    let finish = link("Enter the invitation again", HREF).and("and choose Connect offline.");
+    with_vendor(frame(state, viewer, "/accounts", "Connect offline"), reply)
+        .heading("1. Send the request to the vendor")
+        .form(download)
+        .heading("2. Import the response")
+        .part(Some(import))
+        .heading("3. Get the connection string")
+        .part(Some(finish))
+}

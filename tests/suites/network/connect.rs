@@ -1,0 +1,134 @@
+//! `licraft connect` with real centrals, repeated after each kind of failure.
+
+use super::guide::{NAME, Site};
+use serde_json::Value;
+use testkit::cluster::{CENTRAL, CLIENT, PRIMARY, SECONDARY, WITNESS, text};
+
+/// The host of a second vendor's central.
+const OTHER_CENTRAL: &str = WITNESS;
+
+impl Site {
+    /// Starts a vendor with one customer, and returns the process and the invitation.
+    fn start_vendor(&mut self, on: &str, host: &str) -> (usize, String) {
+        let process = self.start_central(on, &format!("licraft central start --name Acme --host {host}"));
+        self.run(on, "licraft central catalog set BASE --name Base");
+        let sale = "licraft central subscription set S --customer Corp --item BASE=7 --paid-until 2090-01-01";
+        (process, text(&self.json(on, sale), "invitation"))
+    }
+
+    fn invite(&mut self, on: &str, virtual_account: &str) -> String {
+        text(&self.json(on, &format!("licraft central invite Corp --virtual-account {virtual_account}")), "invitation")
+    }
+
+    fn connect(&mut self, on: &str, arguments: &str) -> Value {
+        self.json(on, &format!("licraft connect {arguments}"))
+    }
+
+    #[track_caller]
+    fn refuses(&self, on: &str, arguments: &str, because: &str) {
+        let output = self.command(&self.lab.host(on), &format!("licraft connect {arguments}")).output().unwrap();
+        let error = String::from_utf8_lossy(&output.stderr);
+        assert!(output.status.code() == Some(1) && output.stdout.is_empty() && error.contains(because), "{output:?}");
+    }
+
+    /// The numbers of vendors, accounts and tokens.
+    fn records(&mut self, on: &str) -> [usize; 3] {
+        ["vendor", "account", "token"]
+            .map(|kind| self.json(on, &format!("licraft {kind} list")).as_array().unwrap().len())
+    }
+}
+
+fn changed(invitation: &str, change: impl FnOnce(&mut documents::Invitation)) -> String {
+    let mut invitation = invitation.parse().unwrap();
+    change(&mut invitation);
+    invitation.to_string()
+}
+
+#[test]
+fn it_continues_after_any_failure_and_leaves_no_duplicates() {
+    let mut site = Site::new();
+    for node in [PRIMARY, SECONDARY] {
+        site.start_node(node);
+        site.run(node, "licraft init");
+    }
+    let (central, invitation) = site.start_vendor(CENTRAL, NAME);
+    let wrong_code = changed(&invitation, |it| it.code = pki::registration::RegistrationCode::generate());
+    site.refuses(PRIMARY, &invitation[..200], "incomplete");
+    site.refuses(PRIMARY, &wrong_code, "central refuses");
+    site.refuses(PRIMARY, &format!("{invitation} --account a/b"), "must not");
+    assert_eq!(site.records(PRIMARY), [0, 0, 0]);
+
+    site.kill(central);
+    for _ in 0..2 {
+        site.refuses(PRIMARY, &wrong_code, &format!("central at https://{NAME}:9444 failed"));
+    }
+    assert_eq!(site.records(PRIMARY), [1, 1, 0]);
+    let approval = site.command(&site.lab.host(PRIMARY), "licraft account approve Corp").output().unwrap();
+    assert!(approval.status.success() && String::from_utf8_lossy(&approval.stderr).contains(NAME), "{approval:?}");
+    assert!(text(&site.json(PRIMARY, "licraft sync status")[0], "lastFailureReason").contains(NAME));
+
+    // Central returns at another address.
+    let moved = site.lab.host(CENTRAL).private();
+    site.start_central(CENTRAL, &format!("licraft central start --host {moved} --listen {moved}:9444"));
+    site.refuses(PRIMARY, &invitation, NAME);
+    let new_invitation = site.invite(CENTRAL, "Default");
+    let first = site.connect(PRIMARY, &new_invitation);
+    assert_eq!(first["formerUrl"], format!("https://{NAME}:9444"));
+    assert_eq!((&first["licenses"][0]["tag"], &first["licenses"][0]["purchased"]), (&"BASE".into(), &7.into()));
+    assert!(first["nextSynchronization"].is_string(), "{first}");
+    let token = &site.json(PRIMARY, "licraft token list")[0];
+    assert_eq!((&token["expires"], &token["maxUses"]), (&Value::Null, &0.into()));
+
+    // Neither an old invitation nor a forged one redirects the vendor.
+    let other_host = site.lab.host(OTHER_CENTRAL).address();
+    let (_, other_invitation) = site.start_vendor(OTHER_CENTRAL, &other_host.to_string());
+    let forged = changed(&invitation, |it| it.vendor.url = format!("https://{other_host}:9444"));
+    std::fs::write(site.home(PRIMARY).join("mail"), new_invitation.replace('A', "A\n")).unwrap();
+    for arguments in [&invitation, &forged, "- <mail"] {
+        let again = site.connect(PRIMARY, arguments);
+        assert_eq!((&again["connection"], &again["vendor"]), (&first["connection"], &first["vendor"]));
+    }
+    let impostor = changed(&other_invitation, |it| it.vendor.url = text(&first["vendor"], "url"));
+    site.refuses(PRIMARY, &impostor, "another root certificate");
+    assert_eq!(site.records(PRIMARY), [1, 1, 1]);
+
+    site.run(PRIMARY, &format!("licraft token revoke {} --yes", first["tokenId"]));
+    let renewed = site.json(PRIMARY, &format!("LICRAFT_INVITATION={new_invitation} licraft connect"));
+    assert_ne!(renewed["connection"], first["connection"]);
+
+    let second = site.connect(PRIMARY, &other_invitation);
+    assert_eq!((&second["vendor"]["name"], &second["account"]["name"]), (&"Acme 2".into(), &"Corp - Acme 2".into()));
+    for (directory, reply) in [("one", &renewed), ("two", &second)] {
+        let variable = format!("{}={}", text(reply, "variable"), text(reply, "connection"));
+        site.run(CLIENT, &format!("{variable} licraft agent request --dir {directory} --license BASE=1"));
+    }
+
+    // The vendor releases the server, and invites it again.
+    let server = text(&site.json(OTHER_CENTRAL, "licraft central server list")[0], "server");
+    site.run(OTHER_CENTRAL, &format!("licraft central server release {server} --account 'Corp - Acme 2' --yes"));
+    let readmission = site.invite(OTHER_CENTRAL, "Default");
+    assert_eq!(site.connect(PRIMARY, &readmission)["connection"], second["connection"]);
+    assert_eq!(site.records(PRIMARY), [2, 2, 3]);
+
+    site.refuses(SECONDARY, &new_invitation, "ask the vendor for a new invitation");
+    assert_eq!(site.records(SECONDARY), [0, 0, 0]);
+    connects_a_second_site_offline(&mut site);
+}
+
+fn connects_a_second_site_offline(site: &mut Site) {
+    site.run(CENTRAL, "licraft central customer create Corp --virtual-account Plant");
+    let arguments = format!("--offline {}", site.invite(CENTRAL, "Plant"));
+    std::fs::write(site.home(SECONDARY).join("request.json"), "precious").unwrap();
+    let first = site.connect(SECONDARY, &arguments);
+    assert_eq!((&first["requestFile"], &first["connection"]), (&"request-2.json".into(), &Value::Null));
+    std::fs::copy(site.home(SECONDARY).join("request-2.json"), site.home(CENTRAL).join("request.json")).unwrap();
+    site.run(CENTRAL, "licraft central respond request.json response.json");
+    assert_eq!(site.connect(SECONDARY, &arguments), first, "the response must still fit");
+    std::fs::copy(site.home(CENTRAL).join("response.json"), site.home(SECONDARY).join("response.json")).unwrap();
+    site.run(SECONDARY, "licraft sync import-response response.json");
+
+    let connected = site.connect(SECONDARY, &arguments);
+    assert_eq!((&connected["vendor"]["url"], &connected["requestFile"]), (&"".into(), &Value::Null));
+    site.run(CLIENT, &format!("licraft agent register --dir plant --connection {}", text(&connected, "connection")));
+    assert_eq!(site.records(SECONDARY), [1, 1, 1]);
+}
