@@ -2,16 +2,16 @@
 
 use std::path::PathBuf;
 use std::process::{Child, Command};
-use testkit::cluster::{CENTRAL, CLIENT, PRIMARY, SECONDARY, WITNESS, until};
+use testkit::cluster::{CENTRAL, CLIENT, PRIMARY, SECONDARY, VIP, WITNESS, until};
 use testkit::lab::{Host, Lab, PUBLIC, ip, succeeded};
 use testkit::program;
 
 /// Addresses in the guide's examples.
 const EXAMPLES: &str = "10.0.0.";
 /// The guide has these words where the printed text is different each time.
-const PLACEHOLDERS: [&str; 4] = ["STRING", "CODE", "TOKEN", "FINGERPRINT"];
+const PLACEHOLDERS: [&str; 2] = ["INVITATION", "CODE"];
 /// The name of central in the guide.
-const NAME: &str = "central.example.com";
+pub const NAME: &str = "central.example.com";
 
 const CLUSTER_PAGE: &str = include_str!("../../../docs/cluster.md");
 const LICENSES_PAGE: &str = include_str!("../../../docs/licenses.md");
@@ -19,16 +19,15 @@ const OFFLINE_PAGE: &str = include_str!("../../../docs/offline.md");
 
 /// The hosts for the blocks of commands, in the order of the chapters.
 const SET_UP: &[&str] = &[PRIMARY, SECONDARY, WITNESS, PRIMARY];
-const LICENSES: &[&str] = &[PRIMARY, PRIMARY, CLIENT];
 
 /// Hosts, each with empty folders where licraft writes.
-struct Site {
+pub struct Site {
     // Before the lab, because fields are dropped in order and the processes must end before their hosts.
     running: Vec<Child>,
-    lab: Lab,
+    pub lab: Lab,
     dir: tempfile::TempDir,
     /// The output of all commands.
-    printed: String,
+    pub printed: String,
 }
 
 impl Drop for Site {
@@ -42,7 +41,7 @@ impl Drop for Site {
 }
 
 impl Site {
-    fn new() -> Self {
+    pub fn new() -> Self {
         let lab = Lab::new(&[(PRIMARY, 5), (SECONDARY, 10), (WITNESS, 15), (CENTRAL, 20), (CLIENT, 30)]);
         let dir = tempfile::tempdir().unwrap();
         for name in [PRIMARY, SECONDARY, WITNESS, CENTRAL, CLIENT] {
@@ -57,12 +56,12 @@ impl Site {
         Self { running: Vec::new(), lab, dir, printed: String::new() }
     }
 
-    fn home(&self, host: &str) -> PathBuf {
+    pub fn home(&self, host: &str) -> PathBuf {
         self.dir.path().join(host).join("home")
     }
 
     /// A command on a host, run by a shell.
-    fn command(&self, on: &Host, line: &str) -> Command {
+    pub fn command(&self, on: &Host, line: &str) -> Command {
         let mut command = on.command("sh");
         let own = "mount --bind \"$0/lib\" /var/lib && mount --bind \"$0/run\" /run && cd \"$0/home\" && exec env";
         command.arg("-c").arg(format!("{own} {line}")).arg(self.dir.path().join(&on.name));
@@ -72,21 +71,46 @@ impl Site {
     }
 
     /// Starts a node as the package does, and returns its index in `running`.
-    fn start_node(&mut self, node: &str) -> usize {
+    pub fn start_node(&mut self, node: &str) -> usize {
         let unit = include_str!("../../../deploy/debian/licraft.service");
-        self.start(node, unit.lines().find_map(|line| line.strip_prefix("ExecStart=/usr/bin/")).unwrap());
+        let start = unit.lines().find_map(|line| line.strip_prefix("ExecStart=/usr/bin/")).unwrap();
+        std::fs::write(self.home(node).join("node.toml"), include_str!("../../../deploy/debian/node.toml")).unwrap();
+        self.start(node, &format!("{start} --config node.toml"));
         self.until_status(node, "\"cluster\"");
         self.running.len() - 1
     }
 
-    fn until_status(&self, node: &str, text: &str) {
+    /// Without systemd, `central start` stays in the foreground. Returns its index in `running`.
+    pub fn start_central(&mut self, on: &str, line: &str) -> usize {
+        self.start(on, line);
+        let log = self.home(on).join("log");
+        until("the start of central", || std::fs::read_to_string(&log).unwrap().contains("fingerprint"));
+        self.printed += &std::fs::read_to_string(&log).unwrap();
+        self.running.len() - 1
+    }
+
+    pub fn kill(&mut self, process: usize) {
+        self.running[process].kill().unwrap();
+        self.running[process].wait().unwrap();
+    }
+
+    /// The value of the last `LICRAFT_CONNECTION` that a command has printed.
+    pub fn connection(&self) -> &str {
+        self.printed.lines().rev().find_map(|line| line.strip_prefix("LICRAFT_CONNECTION=")).unwrap()
+    }
+
+    pub fn json(&mut self, on: &str, line: &str) -> serde_json::Value {
+        serde_json::from_str(&self.run(on, &format!("{line} -o json"))).unwrap()
+    }
+
+    pub fn until_status(&self, node: &str, text: &str) {
         until(&format!("{text} on {node}"), || {
             let status = self.command(&self.lab.host(node), "licraft ha status -o json").output().unwrap();
             String::from_utf8_lossy(&status.stdout).contains(text)
         });
     }
 
-    fn run(&mut self, on: &str, line: &str) -> String {
+    pub fn run(&mut self, on: &str, line: &str) -> String {
         println!("{on}: {line}");
         let output = self.command(&self.lab.host(on), line).output().unwrap();
         let printed = succeeded(&format!("{on}: {line}"), output);
@@ -97,12 +121,13 @@ impl Site {
 
     fn start(&mut self, on: &str, line: &str) {
         let log = std::fs::File::create(self.home(on).join("log")).unwrap();
-        let child = self.command(&self.lab.host(on), line).stderr(log).spawn().unwrap();
+        let child =
+            self.command(&self.lab.host(on), line).stdout(log.try_clone().unwrap()).stderr(log).spawn().unwrap();
         self.running.push(child);
     }
 
     /// Runs the commands of a chapter of the guide.
-    fn follow(&mut self, chapter: &str, hosts: &[&str]) {
+    pub fn follow(&mut self, chapter: &str, hosts: &[&str]) {
         let blocks = blocks(chapter);
         assert_eq!(blocks.len(), hosts.len(), "this test does not know where to run each block: {blocks:#?}");
         for (block, host) in blocks.iter().zip(hosts) {
@@ -115,6 +140,9 @@ impl Site {
 
     /// Replaces the words for changing values: returns the printed line that fits this line of the guide.
     fn filled_in(&self, line: &str) -> String {
+        if let Some((before, after)) = line.rsplit_once("CONNECTION ") {
+            return format!("{before}{} {after}", self.connection());
+        }
         if !PLACEHOLDERS.iter().any(|placeholder| line.contains(placeholder)) {
             return line.to_owned();
         }
@@ -136,12 +164,12 @@ fn stands_for(word: &str, printed: &str) -> bool {
     before.map_or(word == printed, |before| printed.len() > before.len() && printed.starts_with(before))
 }
 
-fn chapter<'a>(page: &'a str, title: &str) -> &'a str {
+pub fn chapter<'a>(page: &'a str, title: &str) -> &'a str {
     page.split("\n## ").find_map(|text| text.strip_prefix(title)).expect("the chapter is on the page")
 }
 
 /// The blocks of commands in a part of the guide.
-fn blocks(text: &str) -> Vec<String> {
+pub fn blocks(text: &str) -> Vec<String> {
     let blocks: Vec<String> = text.split("```\n").skip(1).step_by(2).map(Into::into).collect();
     assert!(!blocks.is_empty(), "no commands in {text}");
     blocks
@@ -161,53 +189,25 @@ fn the_guide_leads_from_new_hosts_to_a_product_with_a_license() {
     }
 
     // The vendor's part, which has a separate page.
-    for line in [
-        "licraft central init --dir D --name Vendor",
-        "licraft central account create Corp --virtual-account Branches --dir D",
-        "licraft central entitle --license BASE --name Base --quantity 1 --smart-account Corp --virtual-account Branches --dir D",
-        "licraft central registration create --smart-account Corp --virtual-account Branches --dir D",
-    ] {
-        site.run(CENTRAL, line);
-    }
-    // The guide has one vendor, so it omits the variable that selects the vendor.
-    site.printed = Vec::from_iter(site.printed.split(' ').filter(|word| !word.contains("_VENDOR="))).join(" ");
-    let string = site.run(CENTRAL, &format!("licraft central vendor-string --dir D --url https://{NAME}:9444"));
-    site.printed += &format!("\nlicraft vendor add {string}");
-    site.start(CENTRAL, &format!("licraft central serve --dir D --listen 0.0.0.0:9444 --host {NAME}"));
-    std::fs::copy(site.home(CENTRAL).join("D/vendor-root.pem"), site.home(PRIMARY).join("vendor-root.pem")).unwrap();
-    let probe = format!("curl --silent --output /dev/null --cacert vendor-root.pem https://{NAME}:9444/");
-    let primary = site.lab.host(PRIMARY);
-    until("an answer of central", || site.command(&primary, &probe).status().unwrap().success());
+    site.start_central(CENTRAL, &format!("licraft central start --name Vendor --host {NAME}"));
+    site.run(CENTRAL, "licraft central catalog set BASE --name Base");
+    site.run(CENTRAL, "licraft central subscription set S --customer Corp --item BASE=1 --paid-until 2090-01-01");
+    site.follow(chapter(LICENSES_PAGE, "Connect to a vendor"), &[PRIMARY]);
+    assert!(site.connection().contains(&format!("@{VIP}/")), "{}", site.connection());
 
-    let first_product = chapter(LICENSES_PAGE, "License the first product");
-    site.follow(first_product, LICENSES);
-    let product = site.run(CLIENT, "licraft agent status -o json");
-    let product: serde_json::Value = serde_json::from_str(&product).unwrap();
-    assert_eq!(
-        (&product["licenses"][0]["tag"], &product["licenses"][0]["count"]),
-        (&"BASE".into(), &1.into()),
-        "{product}"
-    );
-
-    // The product moves to the host of the server, so that both have the same files.
-    site.run(CLIENT, "licraft agent deregister");
+    // The product runs on the host of the server, so that both have the same files.
+    site.run(CENTRAL, "cp /var/lib/licraft-central/vendor-root.pem .");
+    std::fs::copy(site.home(CENTRAL).join("vendor-root.pem"), site.home(PRIMARY).join("vendor-root.pem")).unwrap();
     for (host, old) in [(PRIMARY, "--serial OLD-4711"), (CENTRAL, "--file old.lic")] {
         std::fs::write(site.home(host).join("old.lic"), "FEATURE base").unwrap();
-        site.run(
-            CENTRAL,
-            &format!("licraft central old-license set {old} --license BASE --name Base --quantity 5 --dir D"),
-        );
+        site.run(CENTRAL, &format!("licraft central old-license set {old} --license BASE --name Base --quantity 5"));
     }
-    let register = site.filled_in(blocks(first_product)[2].replace(EXAMPLES, PUBLIC).lines().next().unwrap());
-    let (token, server) = register.trim_start_matches("LICRAFT_TOKEN=").split_once(" licraft agent register ").unwrap();
+    let token = site.json(PRIMARY, "licraft token list --reveal")[0]["token"].as_str().unwrap().to_owned();
     for line in blocks(OFFLINE_PAGE).concat().lines() {
-        let line = line.replace("TOKEN", token).replace("--url URL --ca CA", server);
-        site.run(
-            if line.starts_with("licraft central") { CENTRAL } else { PRIMARY },
-            &format!("LICRAFT_CENTRAL_DIR=D {line}"),
-        );
+        let line = site.filled_in(&line.replace("TOKEN", &token));
+        site.run(if line.starts_with("licraft central") { CENTRAL } else { PRIMARY }, &line);
     }
-    assert!(site.run(CENTRAL, "licraft central usage --dir D").contains("TRAFFIC"));
+    assert!(site.run(CENTRAL, "licraft central usage").contains("TRAFFIC"));
 }
 
 #[test]
@@ -223,8 +223,8 @@ fn each_procedure_for_a_disaster_restores_the_cluster_and_its_data() {
     for (title, lost, shown, hosts) in [
         ("One node is lost", 1..2, "secondary-node is offline", &SET_UP[..2]),
         ("Two nodes are lost", 1..3, "No quorum: 1 of 3", &SET_UP[..3]),
-        ("Both data disks are lost", 0..2, "This node has no data", SET_UP),
-        ("The whole site is lost", 0..3, "This node has no data", SET_UP),
+        ("All data nodes are lost", 0..2, "This node has no data", SET_UP),
+        ("All data nodes are lost", 0..3, "This node has no data", SET_UP),
     ] {
         site.until_status(PRIMARY, "1 failure tolerated");
         for index in lost.clone() {

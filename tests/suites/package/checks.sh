@@ -53,12 +53,15 @@ runs_central() {
     echo "== central"
     is licraft-central disabled inactive
     not host systemctl start licraft-central
-    host sh -ec "$(awk '/^## / { here = ($2 == "Central") } /^```/ { code = !code; next } here && code' docs/install.md)"
+    host sh -ec "$(grep -m1 '^licraft central start' docs/tutorial.md) --root-key /root/root-key.pem"
     central_serves central.example.com:9444
     host licraft central account list
     host licraft central backup /var/backups/licraft-central/first
     host licraft central issuing-ca rollover --yes --root-key /root/root-key.pem
     not as_user licraft test -r /var/lib/licraft-central
+    host sh -c "echo 'OPTIONS=--listen 0.0.0.0:9445 --host other.example.com' >/etc/licraft/central.env"
+    host systemctl restart licraft-central
+    central_serves other.example.com:9445
     host rm /etc/licraft/central.env
     host systemctl restart licraft-central
     central_serves host.example.com:9444
