@@ -46,7 +46,8 @@ pub fn prose(text: &str) -> Cell {
 /// As [`prose`], but word for word. The first mention of each name is a link to its page.
 pub fn linked(text: &str, names: &[(String, String)]) -> Cell {
     let (mut html, mut names) = (String::new(), names.iter().filter(|(name, _)| !name.is_empty()).collect::<Vec<_>>());
-    let mut rest = text;
+    let worded = super::words::for_reader(text);
+    let mut rest = &*worded;
     while let Some((before, (code, after))) = rest.split_once('`').and_then(|(a, b)| Some((a, b.split_once('`')?))) {
         match steps::page_for(code) {
             Some((title, href)) => {
@@ -120,6 +121,12 @@ impl Cell {
     #[must_use]
     pub fn searched_by(self, text: &str) -> Self {
         Self { more: self.more + "\n" + text, ..self }
+    }
+
+    /// Shows another text on a page. Files and searches keep this one.
+    #[must_use]
+    pub fn shown_as(self, text: &str) -> Self {
+        Self { html: escaped(text), ..self }
     }
 
     /// Adds a value after a space.

@@ -6,6 +6,7 @@ pub use merge::{EditLocks, SHOWN, merge};
 
 use super::cell::{Cell, prose};
 use super::form::Form;
+use super::table::Verb;
 use askama::Template;
 use http::StatusCode;
 use merge::Edit;
@@ -158,7 +159,18 @@ impl Field {
     }
 }
 
-/// A form with a title and one button.
+/// How a page shows a form.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+enum Layout {
+    #[default]
+    Plain,
+    /// Hidden until a link leads to it, or to one of its fields.
+    Panel,
+    /// A section that opens in its place.
+    Section,
+}
+
+/// A form with one button. With a title, it opens from a button with that text.
 #[derive(Default, Template)]
 #[template(path = "form.html")]
 pub struct Fields {
@@ -172,7 +184,10 @@ pub struct Fields {
     back: String,
     /// A second button, and where it sends the form.
     other: Option<(&'static str, &'static str)>,
-    folded: bool,
+    layout: Layout,
+    is_open: bool,
+    /// What a closed section says below its title.
+    summary: String,
     error: Option<AdminError>,
     once: String,
 }
@@ -187,7 +202,8 @@ impl Fields {
         button: &'static str,
         fields: impl IntoIterator<Item = Field>,
     ) -> Self {
-        Self { title, action: action.into(), button, fields: fields.into_iter().collect(), ..Self::default() }
+        let layout = if title.is_empty() || button.is_empty() { Layout::Plain } else { Layout::Panel };
+        Self { title, action: action.into(), button, fields: fields.into_iter().collect(), layout, ..Self::default() }
     }
 
     /// For a form that edits stored values. Its handler must call [`merge()`].
@@ -216,9 +232,23 @@ impl Fields {
         Self { other, ..self }
     }
 
-    /// Shows only the title until the user opens it.
+    /// Keeps the form in its place as a section. If it is `folded`, only the title shows until the user opens it.
     pub fn folded(self, folded: bool) -> Self {
-        Self { folded, ..self }
+        Self { layout: Layout::Section, is_open: !folded, ..self }
+    }
+
+    pub(crate) fn summary(self, summary: String) -> Self {
+        Self { summary, ..self }
+    }
+
+    /// The button that opens this form. `None` if it needs none.
+    pub(crate) fn opener(&self) -> Option<Verb> {
+        (self.layout == Layout::Panel).then(|| Verb::link(self.title, format!("#{}", self.anchor())))
+    }
+
+    /// As in `form-new-user`.
+    fn anchor(&self) -> String {
+        format!("form-{}", self.title.to_lowercase().replace(' ', "-"))
     }
 
     /// Takes the values and the error, if they belong to this form.
@@ -240,7 +270,7 @@ impl Fields {
         }
         let named = entered.error.as_ref().and_then(|error| self.fields.iter_mut().find(|f| f.is_at_fault(error)));
         *named.map_or(&mut self.error, |field| &mut field.error) = entered.error.take();
-        self.folded(false)
+        Self { is_open: true, ..self }
     }
 
     fn has_file(&self) -> bool {

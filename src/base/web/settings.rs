@@ -61,7 +61,8 @@ pub fn form_of((title, group): Group, settings: &Settings, note: impl Fn(&str) -
     Fields::new(title, HREF, if fixed { "" } else { "Save" }, fields)
         .editing()
         .or(directory.then_some(("Save and test", TEST)))
-        .folded(title == "Advanced" || directory && group[0].shown(settings).is_empty())
+        .folded(true)
+        .summary(Vec::from_iter(group.iter().map(|one| one.title)).join(", "))
 }
 
 /// The keys and values of the settings that the user has changed.

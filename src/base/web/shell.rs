@@ -65,6 +65,10 @@ pub struct Body {
     pub html: String,
     pub entered: Entered,
     pub printed: bool,
+    /// The forms that open from a button next to the title. They stand above the other parts.
+    pub panels: String,
+    /// What is more urgent than the title.
+    pub banner: Option<(Badge, Cell)>,
     status: StatusCode,
     csv: Option<String>,
 }
@@ -174,9 +178,12 @@ impl Shell {
         fields.filled(&mut self.body.entered, &self.once)
     }
 
+    /// Adds a form. If it has a title and is not a section, this also adds the button that opens it.
     pub fn form(mut self, fields: impl Into<Option<Fields>>) -> Self {
-        let fields = fields.into().map(|fields| self.filled(fields));
-        self.part(fields)
+        let Some(fields) = fields.into().map(|fields| self.filled(fields)) else { return self };
+        let Some(opener) = fields.opener() else { return self.part(Some(fields)) };
+        self.body.panels += &fields.to_string();
+        self.verbs([opener])
     }
 
     /// The page with only the parts, or the file of its table.

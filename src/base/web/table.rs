@@ -389,6 +389,11 @@ impl Table {
         self.tools.choices.iter().any(|(own, ..)| *own == name)
     }
 
+    /// How many of the filters that a phone folds away are set.
+    fn filters_in_use(&self) -> usize {
+        self.asked.filters().filter(|(name, _)| self.has_filter(name)).count()
+    }
+
     fn listed(&self) -> bool {
         !self.tools.search.is_empty()
     }

@@ -1,5 +1,8 @@
 //! The causes that libraries name, in words for people. Logs and the command line keep the exact ones.
 
+use license::Action::{self, ManageAccounts, ManageInstances, ManageLicenses, ManageTokens};
+use std::borrow::Cow;
+
 /// How the name of a certificate's fault begins, and what it means.
 const CERTIFICATES: [(&[&str], &str); 7] = [
     (&["UnknownIssuer"], "the certificate was issued by a CA that this server does not trust"),
@@ -49,6 +52,33 @@ const PHRASES: [(&str, &str); 15] = [
     ("licraft-sync-response", "response to a synchronization"),
 ];
 
+/// How stored denials send a product's user to an administrator, what that administrator must be allowed to do, and
+/// what such a reader sees instead.
+const REFERRALS: [(&str, Action, &str); 11] = [
+    ("ask an administrator (`licraft seat rules`)", ManageInstances, "see `licraft rules list`"),
+    ("ask an administrator (`licraft seat list`)", ManageInstances, "see `licraft seat list`"),
+    ("ask an administrator to transfer", ManageLicenses, "transfer"),
+    ("ask an administrator to extend it, or to create", ManageTokens, "extend it, or create"),
+    ("ask an administrator for a valid token", ManageTokens, "use a valid token"),
+    ("ask an administrator to activate", ManageAccounts, "activate"),
+    ("ask an administrator to remove", ManageInstances, "remove"),
+    ("Ask an administrator to remove", ManageInstances, "Remove"),
+    ("is over; ask an administrator.", ManageInstances, "is over; renew or replace them."),
+    (", or ask an administrator.", ManageInstances, ", or change the rule."),
+    ("; ask an administrator.", ManageInstances, "."),
+];
+
+/// A text that was written for a product's user, as the user of this page should read it.
+pub(crate) fn for_reader(text: &str) -> Cow<'_, str> {
+    let mut text = Cow::Borrowed(text);
+    for (referral, action, step) in REFERRALS {
+        if text.contains(referral) && super::preferences::role_allows(action) {
+            text = text.replace(referral, step).into();
+        }
+    }
+    text
+}
+
 /// Only for errors and alerts: in the record of a change, a name must not hide what follows it.
 #[must_use]
 pub fn plain(text: &str) -> String {
@@ -87,6 +117,24 @@ fn replace_clause(text: &mut String, start: &str, words: &str) {
 
 #[cfg(test)]
 mod tests {
+    use crate::preferences::PagePreferences;
+    use license::{Cause, Denial, Preferences, RefusedLicense, Role};
+
+    #[tokio::test]
+    async fn only_readers_without_the_right_are_sent_to_an_administrator() {
+        let causes = [Cause::Reserved, Cause::HeldBack, Cause::Elsewhere, Cause::GraceOver];
+        let unavailable = causes.map(|cause| Denial::Unavailable { free: 0, cause });
+        let by_rule = [Denial::ByRule, Denial::BorrowingByRule, Denial::UserCapped { cap: 2 }];
+        for reason in unavailable.into_iter().chain(by_rule) {
+            let text = RefusedLicense { tag: "SOLVER".into(), count: 1, reason }.to_string();
+            for (role, is_referred) in [(Role::SystemOperator, false), (Role::ReadOnly, true)] {
+                let reader = PagePreferences::of(&Preferences::INITIAL).with_role(role);
+                let shown = reader.around(async { super::for_reader(&text) }).await;
+                assert_eq!(shown.contains("administrator"), is_referred, "{role}: {shown}");
+            }
+        }
+    }
+
     #[test]
     fn only_the_cause_is_replaced() {
         for (text, expected) in [

@@ -104,6 +104,20 @@ const fitTables = () => all(".stack").forEach(fit);
 fitTables();
 document.fonts.ready.then(fitTables);
 addEventListener("resize", fitTables);
+addEventListener("toggle", ({ target }) => target.matches(".fold") && all(".stack", target).forEach(fit), true);
+
+// A link to a form puts the cursor into it. Not every browser opens the section around a link's target by itself.
+const reveal = () => {
+  const target = document.querySelector(":target");
+  const section = target?.closest("details:not([open])");
+  if (section) {
+    section.open = true;
+    target.scrollIntoView();
+  }
+  if (target?.matches(".panel")) target.querySelector("input:not([type=hidden], [hidden]), select, textarea")?.focus();
+};
+addEventListener("load", reveal);
+addEventListener("hashchange", reveal);
 
 (() => {
   const region = () => byId("live");
