@@ -54,7 +54,7 @@ impl FromRequest<Arc<App>> for PostedFile {
 macro_rules! done {
     ($($variant:ident $word:literal $sentence:literal,)*) => {
         /// The last change. Its name is in the URL of the next page.
-        #[derive(Clone, Copy)]
+        #[derive(Clone, Copy, PartialEq, Eq)]
         pub enum Done {
             $($variant,)*
         }
@@ -75,6 +75,7 @@ done! {
     DirectoryAnswers "directory-answers" "Saved. The directory service is reachable.",
     AccountRequested "account-requested" "Account requested. Approve it to register it with central.",
     AccountApproved "account-approved" "Account approved.",
+    AccountWaits "account-waits" "Account approved. Central has not registered it yet.",
     AccountRejected "account-rejected" "Account rejected.",
     AccountActivated "account-activated" "Account activated.",
     AccountDeactivated "account-deactivated" "Account deactivated.",
@@ -117,8 +118,13 @@ done! {
 impl Done {
     /// The sentence for the page with this URL.
     pub fn read(uri: &Uri) -> Option<&'static str> {
+        Self::named(uri).map(Self::sentence)
+    }
+
+    /// The change that this URL names.
+    pub fn named(uri: &Uri) -> Option<Self> {
         let word = query(uri, "done");
-        Self::ALL.iter().find(|(_, known, _)| *known == word).map(|(.., sentence)| *sentence)
+        Self::ALL.iter().find(|(_, known, _)| *known == word).map(|(done, ..)| *done)
     }
 
     fn word(self) -> &'static str {

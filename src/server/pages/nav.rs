@@ -35,6 +35,7 @@ const ENTRIES: &[Entry] = &[
     licensing("/licenses", "Licenses", "sheet"),
     licensing("/product-instances", "Product Instances", "servers"),
     licensing("/seats", "Seats and Queue", "arrows"),
+    licensing("/tokens", "Tokens", "key"),
     licensing("/groups", "Groups", ""),
     licensing("/rule-file", "Rule File", ""),
     licensing("/usage-reports", "SL Using Policy", ""),
@@ -47,9 +48,10 @@ const ENTRIES: &[Entry] = &[
     licensing("/preferences", "Preferences", "sliders"),
     administration("/administration", "System Health", "gauge", Action::Look),
     administration("/high-availability", "High Availability", "cluster", Action::Look),
+    administration("/vendors", "Vendors", "globe", Action::Look),
+    administration("/connect", "Connect to a vendor", "", Action::ManageAccounts),
     Entry { server: false, ..administration("/accounts", "Accounts", "building", Action::Look) },
     Entry { server: false, ..administration("/synchronization", "Synchronization", "cycle", Action::Look) },
-    administration("/vendors", "Vendors", "", Action::Look),
     administration("/users", "Users", "person", Action::ManageUsers),
     administration("/security", "Security", "shield", Action::Look),
     administration("/notices", "Notifications", "", Action::ManageSettings),
@@ -62,7 +64,8 @@ const ENTRIES: &[Entry] = &[
     administration("/support", "Support Center", "", Action::Look),
 ];
 
-/// Pages that are tabs of each other, with the names that operators know. Only the first is in the left column.
+/// Pages that are tabs of each other, with the names that operators know. Only the first is in the left column. The
+/// tabs for events lead to the Activity page.
 const TABS: &[&[(&str, &str)]] = &[
     &[
         ("/inventory", "General"),
@@ -72,13 +75,8 @@ const TABS: &[&[(&str, &str)]] = &[
         ("/event-log", "Event Log"),
     ],
     &[("/seats", "Seats and Queue"), ("/groups", "Groups"), ("/rule-file", "Rule File")],
-    &[("/alerts", "Open"), ("/alerts/history", "History"), ("/alerts/expiry", "Expiry Dates")],
-    &[
-        ("/accounts", "Accounts"),
-        ("/accounts/requests", "Account Requests"),
-        ("/vendors", "Vendors"),
-        ("/accounts/log", "Event Log"),
-    ],
+    &[("/alerts", "Open"), ("/alerts/log", "History"), ("/alerts/expiry", "Expiry Dates")],
+    &[("/accounts", "Accounts"), ("/accounts/requests", "Account Requests"), ("/accounts/log", "Event Log")],
     &[("/high-availability", "Host"), ("/high-availability/log", "Event Logs")],
     &[("/administration", "Status"), ("/network", "Network"), ("/support", "Support Center")],
     &[
@@ -173,7 +171,7 @@ impl Entry {
             "/high-availability" => clustered(state) && !viewer.retired,
             // On a retired node, this data is out of date, and nothing can be changed.
             "/offline" | "/network" | "/backups" | "/support" | "/preferences" | "/notices" | "/setup"
-            | "/register" => !viewer.retired,
+            | "/register" | "/connect" => !viewer.retired,
             _ => true,
         }
     }

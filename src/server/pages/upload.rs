@@ -65,11 +65,12 @@ pub fn signed(file: &[u8]) -> Result<String, AdminError> {
 impl Uploaded {
     /// The fields without the files, to show the form again.
     pub fn refused(&self, error: AdminError) -> Entered {
-        let texts = self.fields.iter().filter(|(_, file, _)| file.is_empty());
-        Entered::refused(
-            texts.map(|(name, _, content)| (name.clone(), String::from_utf8_lossy(content).into_owned())).collect(),
-            error,
-        )
+        // A file is not shown again, but its field tells which form was sent.
+        let entered = |(name, file, content): &Field| {
+            let text = if file.is_empty() { String::from_utf8_lossy(content).into_owned() } else { String::new() };
+            (name.clone(), text)
+        };
+        Entered::refused(self.fields.iter().map(entered).collect(), error)
     }
 
     /// The content of a field or a file, or nothing if it does not exist.

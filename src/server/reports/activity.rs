@@ -321,8 +321,10 @@ pub fn table(scope: &Scope<'_>, asked: &Asked, fixed: &str) -> Table {
     let wanted = if fixed.is_empty() { asked.filter("kind") } else { fixed };
     let table = Table::found(asked, COLUMNS, turned(asked, matching(scope, asked, wanted)), |item| scope.row(item));
     let audit = scope.may(Action::ReadAudit, Place::Server).then_some((AUDIT, "Audit log"));
-    let kinds =
-        [(BY_PEOPLE, "Changes by users")].into_iter().chain(audit).chain(KINDS.map(|(name, title, _)| (name, title)));
+    let kinds = [(BY_PEOPLE, "Changes by users"), (EVENTS, "Event Log")]
+        .into_iter()
+        .chain(audit)
+        .chain(KINDS.map(|(name, title, _)| (name, title)));
     let table = table.search("Event, account or user").empty("No events.");
     table.choice("kind", "All kinds", kinds.filter(|_| fixed.is_empty())).input("by", "By", "text").period("From")
 }

@@ -2,6 +2,8 @@
 
 mod wording;
 
+pub use wording::Beside;
+
 use super::buying::{Position, Stock, boundaries, buy, covers};
 use super::{Scope, Trend};
 use license::{Alert, AlertKind, DenialOutcome, License, Millis, Place, Requirement};

@@ -16,7 +16,7 @@ mod seat_history;
 mod seats;
 mod use_by_hour;
 
-pub use advice::{Advice, Claim, Expiry};
+pub use advice::{Advice, Beside, Claim, Expiry};
 pub use buying::{Ending, Position};
 pub use charts::{Chart, Charts, Course};
 pub use forecast::{Forecast, Trend};

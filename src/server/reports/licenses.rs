@@ -2,7 +2,7 @@
 
 use super::demand::Denied;
 use super::forecast::HORIZON;
-use super::{Advice, Ending, Forecast, Holding, Scope, Trend, links};
+use super::{Advice, Beside, Ending, Forecast, Holding, Scope, Trend, links};
 use license::Millis;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -46,7 +46,7 @@ pub(crate) fn order_list(scope: &Scope<'_>, asked: &Asked) -> Table {
             advice.ordered,
             Cell::from(advice.to_renew).class("strong"),
             advice.unmet(),
-            advice.sentence()
+            Cell::from(advice.sentence()).shown_as(&advice.sentence_beside(Beside::Order))
         ]
     });
     Table::of(asked, &columns, rows).search(SEARCH).empty(without_advice(scope))
@@ -173,6 +173,7 @@ pub(crate) fn forecast(scope: &Scope<'_>, asked: &Asked) -> Table {
         } else {
             runs_out.map(|at| date(at.0 / Millis::DAY)).into()
         };
+        let reason = |beside| format!("{} {}.", advice.sentence_beside(beside), trend.outlook(HORIZON));
         cells![
             links::license(advice.license).searched_by(&advice.license.tag),
             scope.account_link(Some(advice.license.account)),
@@ -184,7 +185,7 @@ pub(crate) fn forecast(scope: &Scope<'_>, asked: &Asked) -> Table {
             later,
             advice.sum(|one| one.holding.pool.unmet_by_shortage),
             Cell::from(advice.to_buy).class("strong"),
-            format!("{} {}.", advice.sentence(), trend.outlook(HORIZON))
+            Cell::from(reason(Beside::Nothing)).shown_as(&reason(Beside::OrderAndUsage))
         ]
     });
     Table::of(asked, &columns, rows).search(SEARCH).empty(NONE)

@@ -60,7 +60,7 @@ fn active_directory_works_with_its_defaults() {
 
     let driver = Driver::new(&lab);
     let browser = lab.administrator(&driver);
-    browser.open(&lab.vip("/settings"));
+    browser.open(&lab.vip("/settings#ldap-url"));
     browser.fill("#test-name", r"CORP\bea");
     browser.run("document.querySelector('#test-name').form.querySelector('[formaction]').click()");
     for text in ["Matching rule", "dc=example => account-read-only: TEST", "CN=Büro,CN=Users", "never match"] {

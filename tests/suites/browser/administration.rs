@@ -85,8 +85,8 @@ fn a_backup_is_saved_and_checked_with_clicks() {
     browser.devtools("Page.setDownloadBehavior", to);
     browser.open(&lab.vip("/administration"));
     browser.says("Last backup None yet");
-    browser.click("main a[href='/backups']");
-    browser.until_at("/backups");
+    browser.click("main a[href='/backups#create']");
+    browser.until_at("/backups#create");
     browser.fill("#passphrase", PASSPHRASE);
     browser.fill("#repeated", "correct horse battery");
     browser.click("form[action='/backups/save'] button");
@@ -104,6 +104,7 @@ fn a_backup_is_saved_and_checked_with_clicks() {
 
     browser.open(&lab.vip("/backups"));
     browser.says("ann saved a backup on primary-node.");
+    browser.press("Check a backup");
     for (passphrase, said) in [("a wrong passphrase", "passphrase is wrong"), (PASSPHRASE, "The backup is valid")] {
         browser.fill("#its-passphrase", passphrase);
         browser.fill("#file", &file);
@@ -125,7 +126,7 @@ fn the_message_of_the_day_is_shown_before_and_after_signing_in() {
     lab.user("ann", &["--role", "system-administrator"]);
     let driver = Driver::new(&lab);
     let browser = signed_in(&driver, &lab);
-    browser.open(&lab.vip("/settings"));
+    browser.open(&lab.vip("/settings#message-of-the-day"));
     let form = "[aria-label='Sign-in'] ";
     browser.fill(&format!("{form}textarea"), "For staff of <b>Example Corp</b> alone.\nMaintenance on Sunday.");
     browser.click(&format!("{form}button"));

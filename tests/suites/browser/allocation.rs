@@ -151,6 +151,7 @@ fn a_hard_limit_cuts_products_off(site: &Site<'_>) {
 fn rules_decide(site: &Site<'_>) {
     let browser = &site.browser;
     browser.open(&site.lab.vip("/groups"));
+    browser.press("New group");
     browser.fill("#name", "Interns");
     browser.fill("#users", "Eve\njoe");
     browser.press("Create group");
@@ -158,6 +159,7 @@ fn rules_decide(site: &Site<'_>) {
     browser.click("button[aria-label='Remove joe']");
     until("the removal", || site.json("group list")[0]["users"] == json!(["eve"]));
     browser.open(&site.lab.vip(&site.license_page("CONSOLE")));
+    browser.press("Add a rule");
     browser.click("#kind option[value=deny]");
     browser.click("#target option:last-child");
     browser.press("Save rule");
@@ -355,8 +357,8 @@ fn one_file_has_all_rules(site: &Site<'_>) {
 
     site.sell("--license OPEN --name Open --quantity 2");
     site.json("sync now");
-    site.says("seat reserve OPEN --user ann 1", 1, "licraft license overage OPEN refuse");
-    for (table, next_step) in [("", "licraft license overage OPEN refuse"), ("[overage]", "under [overage]")] {
+    site.says("seat reserve OPEN --user ann 1", 1, "licraft rules overage OPEN refuse");
+    for (table, next_step) in [("", "licraft rules overage OPEN refuse"), ("[overage]", "under [overage]")] {
         write("open.toml", &format!("{table}\n[groups.Interns]\n[licenses.OPEN]\nreserve.\"user ann\" = 1\n"));
         site.says("rules apply open.toml --yes", 1, next_step);
     }

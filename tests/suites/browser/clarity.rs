@@ -16,6 +16,7 @@ fn no_page_misleads_or_ends_without_a_next_step() {
     a_wrong_code_is_corrected(&lab, &browser);
 
     browser.open(&lab.vip("/offline"));
+    browser.press("Process a request");
     browser.fill("#text", "my shopping list");
     browser.press("Upload");
     browser.until_says("it is another kind of file");
@@ -104,7 +105,7 @@ fn a_wrong_code_is_corrected(lab: &Lab, browser: &Browser) {
     browser.open(&lab.vip("/accounts"));
     browser.says("the registration code is not valid");
     browser.press("NORTH");
-    browser.until_says("Correct the request");
+    browser.press("Correct the request");
     is_sound(browser, "account-correction");
     browser.fill("#code", code);
     browser.press("Save and try again");

@@ -89,7 +89,7 @@ fn each_daily_job_takes_few_clicks() {
     });
     job("are we compliant, and what to buy", 0, &|| {
         browser.says("Shortage of 99 licenses across 5 license types");
-        browser.says("Lifecycle 0 48 48 Buy 48");
+        browser.says("Lifecycle 0 48 48 Buy more");
     });
     job("who uses most of a license", 1, &|| way(&["Enhanced User"], "Host calls-2 – – 44"));
     job("token to registered product", 2, &|| {
@@ -109,21 +109,28 @@ fn each_daily_job_takes_few_clicks() {
         way(&["Transfer Essential User"], "9 → 6 lowest in 90 days: 6 -3 → 0");
         way(&["Transfer to Default"], "1 of 1 done");
     });
-    job("a user limited to one account", 3, &|| {
+    job("a user limited to one account", 4, &|| {
         browser.press("Users");
+        browser.press("New user");
         browser.fill("#name", "bea");
         way(&[ACCOUNT, "Create user"], "bea account-read-only TEST");
     });
-    job("request to active account", 4, &|| {
-        way(&["Accounts", "New account"], "Registration code");
+    job("request to active account without an invitation", 5, &|| {
+        way(&["Accounts"], "Connect with an invitation");
+        browser.click(".tabs a[href='/accounts/requests']");
+        browser.click("summary:has(h2)");
         browser.requests_account(&lab);
         way(&["Approve NORTH"], "NORTH Active");
     });
-    browser.open(&lab.vip("/settings"));
+    browser.open(&lab.vip("/settings#licenses-expiring-days"));
     // The key End, because the cursor of a number starts in front.
     browser.fill("#licenses-expiring-days", "\u{E010}0\n");
     browser.until_says("Setting saved.");
-    job("who changed that setting", 1, &|| way(&["Settings"], "the end of a term. Changed by admin"));
+    job("who changed that setting", 2, &|| {
+        browser.press("Settings");
+        browser.click("details:has(#licenses-expiring-days) > summary");
+        browser.until_says("the end of a term. Changed by admin");
+    });
     way(&["Changed by admin"], "licenses-expiring-days: 30 → 300");
     job("a rehearsal", 3, &|| {
         way(&["System Health", "Run a failover drill", "Run a failover drill"], "The drill passed")
@@ -153,20 +160,23 @@ fn a_new_server_gets_its_first_product_a_backup_and_a_standby_on_the_pages() {
         browser.text().contains("User name")
     });
     browser.sign_in("admin", PASSWORD);
-    browser.until_says("Three steps to the first license");
+    browser.until_says("Two steps to the first license");
     browser.log();
     browser.is_sound("first-steps");
+    lab.central(&["account", "create", "Branch Corp", "--virtual-account", "North"]);
+    let invited: serde_json::Value =
+        serde_json::from_str(&lab.central(&["invite", "Branch Corp", "-o", "json"])).unwrap();
+    browser.fill("#invitation", invited["invitation"].as_str().unwrap());
+    browser.press("Connect");
     let root = lab.folder().join("central/vendor-root.pem");
-    browser.fill("#vendor-root", root.to_str().unwrap());
-    browser.fill("#central-url", &lab.at_central(""));
-    browser.press("Continue");
     browser.until_says(&licraft::central::VendorRoot::from_file(&root).unwrap().fingerprint());
-    browser.press("Trust this certificate");
-    browser.requests_account(&lab);
-    browser.until_says("NORTH is active.");
-    browser.sees_a_product_register(&lab);
+    browser.is_sound("connected");
+    let mut register = Command::new(program());
+    register.args(["agent", "register", "--host-name", "router-7", "--connection", &browser.content("connection")]);
+    assert!(register.arg("--dir").arg(lab.path("router")).status().unwrap().success());
+    browser.until_says("Registered: router-7");
 
-    browser.press("Next: a standby and backups");
+    browser.open(&format!("{home}setup"));
     browser.press("Back up every night");
     let folder = lab.path("backups");
     browser.fill("#backup-folder", folder.to_str().unwrap());
@@ -241,6 +251,7 @@ fn work_is_not_lost_with_or_without_scripts() {
     browser.open(&lab.vip("/"));
     browser.press("Menu");
     browser.press("Users");
+    browser.press("New user");
     browser.fill("#name", "admin");
     browser.fill("#role", "Administrator of selected a");
     browser.press(ACCOUNT);
@@ -252,7 +263,7 @@ fn work_is_not_lost_with_or_without_scripts() {
     browser.press("Create user");
     browser.until_says("There already is a user");
     assert!(browser.content("name-hint").contains("There already is a user"));
-    browser.until("the field in sight", "return document.activeElement.id === 'name' && scrollY > 0");
+    browser.until("the field in sight", "return document.activeElement.id === 'name'");
     assert_eq!(
         [browser.value("#role"), browser.value("[name=place]:checked")],
         ["local-account-administrator", ACCOUNT]

@@ -1,12 +1,12 @@
 //! Three questions about a license of the demo, on a phone and on a desktop.
 
-use serde_json::Value;
+use serde_json::{Value, json};
 use testkit::demo::{Lab, PRIMARY, until};
-use testkit::driver::{Driver, View, pictures};
+use testkit::driver::{Browser, Driver, View, pictures};
 use testkit::pages::faults_here;
 
 #[test]
-fn a_denial_a_reservation_and_the_order_take_at_most_three_clicks() {
+fn a_denial_a_reservation_and_the_order_take_at_most_four_clicks() {
     let lab = Lab::with_history();
     let driver = Driver::new(&lab);
     let browser = lab.administrator(&driver);
@@ -28,7 +28,7 @@ fn a_denial_a_reservation_and_the_order_take_at_most_three_clicks() {
             browser.clicks.set(0);
             work();
             browser.until_says(answer);
-            assert!(browser.clicks.get() <= 3, "{name}: {} clicks", browser.clicks.get());
+            assert!(browser.clicks.get() <= 4, "{name}: {} clicks", browser.clicks.get());
             browser.picture(&pictures().join(format!("task-{name}-{view}.png")));
         };
         task("overview", "intern1 on desk-intern1", &|| {});
@@ -36,12 +36,17 @@ fn a_denial_a_reservation_and_the_order_take_at_most_three_clicks() {
             browser.press("All denials and waits");
             browser.until_says("Who was denied a license or had to wait");
         });
-        task("order", "Buy 1: you needed 4 seats or more on", &|| {
+        task("order", "Buy more: you needed 4 seats or more on", &|| {
             browser.press("Order list");
             browser.until_at("/reports/order-list");
         });
         task("reservation", "Reserved for group analysts", &|| {
             browser.press("Call Analysis");
+            browser.until_says("Daily need");
+            let height = browser.run("return document.scrollingElement.scrollHeight").as_u64().unwrap();
+            assert!(view.width < 1_440 || height < 1_600, "the page is {height} px long");
+            browser.picture(&pictures().join(format!("task-license-{view}.png")));
+            browser.press("Add a rule");
             browser.fill("#count", "2");
             browser.with("//option[.='Group analysts']", async |option| option.click().await);
             browser.clicks.set(browser.clicks.get() + 1);
@@ -53,4 +58,42 @@ fn a_denial_a_reservation_and_the_order_take_at_most_three_clicks() {
     }
     browser.open(&lab.vip("/reports/denials"));
     assert_eq!(faults_here(&browser, "history-denials"), [""; 0]);
+    a_phone_folds_the_filters(&browser);
+    browser.open(&lab.vip("/tokens"));
+    a_form_opens_by_keyboard_without_scripts(&browser);
+}
+
+fn is_visible(browser: &Browser, id: &str) -> bool {
+    browser.run(&format!("return document.getElementById('{id}').checkVisibility()")) == true
+}
+
+fn a_phone_folds_the_filters(browser: &Browser) {
+    assert!(is_visible(browser, "by-from"));
+    browser.view(View { width: 390, dark: false });
+    assert!(!is_visible(browser, "by-from"));
+    browser.press("Filters");
+    assert!(is_visible(browser, "by-from"));
+    browser.picture(&pictures().join("task-filters-390-light.png"));
+    browser.click("#by-license option:last-child");
+    browser.press("Apply filters");
+    browser.until_says("Filters (1)");
+}
+
+fn a_form_opens_by_keyboard_without_scripts(browser: &Browser) {
+    assert!(!is_visible(browser, "description"));
+    browser.press("New token");
+    browser.until("the cursor in the form", "return document.activeElement.id === 'place'");
+    assert_eq!(faults_here(browser, "tokens-form"), [""; 0]);
+    browser.press("Cancel");
+    assert!(!is_visible(browser, "description"));
+
+    browser.devtools("Emulation.setScriptExecutionDisabled", json!({ "value": true }));
+    browser.fill("a[href='#form-new-token']", "\n");
+    browser.press_tab(1);
+    assert_eq!(browser.run("return document.activeElement.id"), "place");
+    browser.fill("#group", "nobody\n");
+    browser.until("the error", "return !!document.querySelector('.panel .error')?.checkVisibility()");
+    assert_eq!(browser.value("#group"), "nobody");
+    browser.press("Cancel");
+    assert!(!is_visible(browser, "group"));
 }

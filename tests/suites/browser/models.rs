@@ -27,11 +27,13 @@ fn an_administrator_handles_files_old_licenses_and_reservations() {
     agent(&path("meter"), &["measure", "TRAFFIC=40", "--sn", "1", "--host-name", "<b>gateway"]);
     agent(&path("meter"), &["report", "--to-file", &path("report.json")]);
     browser.open(&lab.vip("/usage-reports"));
+    browser.press("Upload a usage report");
     browser.fill("#file", &path("report.json"));
     browser.click("#place option:last-child");
     send("1 waiting for central");
 
     browser.open(&lab.vip("/conversions"));
+    browser.press("Add legacy licenses");
     browser.fill("#serials", "OLD-4711");
     browser.fill("#files", &path("report.json"));
     send("Lifecycle (50 perpetual)");
@@ -50,6 +52,7 @@ fn an_administrator_handles_files_old_licenses_and_reservations() {
     let product = lab.folder().join("products/calls-1").to_str().unwrap().to_owned();
     agent(&product, &["request", "--license", "CONSOLE=1", "--user", "bob", "--to-file", &path("borrow.json")]);
     browser.open(&lab.vip("/offline"));
+    browser.press("Process a request");
     browser.fill("#file", &path("borrow.json"));
     send("1 of Operator Console until");
     assert_eq!(browser.run("return document.querySelectorAll('svg.qr').length"), 1);
@@ -60,6 +63,7 @@ fn an_administrator_handles_files_old_licenses_and_reservations() {
 
     browser.open(&lab.vip("/licenses"));
     browser.press("Operator Console");
+    browser.press("Add a rule");
     for (field, value) in [("#name", "support"), ("#count", "1")] {
         browser.fill(field, value);
     }

@@ -19,6 +19,7 @@ fn an_administrator_creates_a_token_for_jobs_and_sees_who_waits() {
     };
     let place = format!("/inventory/{}", lab.json(PRIMARY, &["virtual-account", "list"])[0]["id"]);
     browser.open(&lab.vip(&place));
+    browser.press("New token");
     browser.fill("#description", "render farm");
     browser.click("#ephemeral");
     browser.press("Create token");

@@ -70,8 +70,13 @@ async fn all_places_show_the_same_advice_for_each_workload() {
             _ => format!("Buy {to_buy}: you needed {required} seats or more on"),
         };
         let scene = Scene::of(&pool).await;
-        for path in ["/", "/reports/order-list", "/reports/forecast", "/alerts", &scene.page] {
+        for path in ["/reports/order-list?format=csv", "/reports/forecast?format=csv", "/alerts", &scene.page] {
             scene.get(path).await.says(&sentence);
+        }
+        let in_row = sentence.replace(&format!("Buy {to_buy}"), "Buy more");
+        let in_row = in_row.replace(&format!("at least {to_buy}"), "at least this many");
+        for path in ["/", "/reports/order-list", "/reports/forecast"] {
+            scene.get(path).await.says(&in_row);
         }
         assert_eq!(scene.first_row("order-list?").await[6], to_buy.to_string());
         assert_eq!(scene.first_row("pool-size?q=advised").await[2], required.to_string());

@@ -17,6 +17,7 @@ mod privacy;
 mod rules;
 mod seat_history;
 mod security;
+mod structure;
 mod support;
 mod two_factor;
 mod vendors;
@@ -55,7 +56,7 @@ const PASSWORD: &str = "four unrelated words";
 const NOW: Millis = Millis(1_795_400_000_000);
 /// A text that products and users can put into the fields on the pages.
 const HOSTILE: &str = "<script>alert(1)</script>\"'><img src=x onerror=alert(2)>";
-const PAGES: [&str; 53] = [
+const PAGES: [&str; 56] = [
     "/",
     "/high-availability",
     "/high-availability/log",
@@ -69,6 +70,9 @@ const PAGES: [&str; 53] = [
     "/inventory",
     "/accounts",
     "/vendors",
+    "/connect",
+    "/tokens",
+    "/alerts/log",
     "/alerts/expiry",
     "/accounts/requests",
     "/accounts/log",
@@ -1024,7 +1028,7 @@ async fn the_overview_shows_the_compliance_of_each_account() {
     }
     let cookie = gui.sign_in("admin", PASSWORD).await;
     let overview = gui.get("/", &cookie).await;
-    overview.says("OTHER OTHER / OTHER2 0 34 34 Buy 34: products need 34, with 0 purchased. TEST TEST / TEST2 0 34 34");
+    overview.says("OTHER OTHER / OTHER2 0 34 34 Buy more: usage exceeds the purchases. TEST TEST / TEST2 0 34 34");
     overview.says("empty 00");
     overview.lacks("empty 11");
     let account = gui.ledger.state().account_by_name("TEST").unwrap().id;

@@ -5,11 +5,15 @@ use fixtures::rig::perpetual;
 use fixtures::workloads::{JobPool, TAG};
 
 async fn get(pool: &JobPool, path: &str) -> Answer {
+    get_as(Role::SystemAdministrator, pool, path).await
+}
+
+async fn get_as(role: Role, pool: &JobPool, path: &str) -> Answer {
     let now = Millis(pool.now);
     let ledger = MemoryLedger::new(Arc::new(move || now), ());
     ledger.replace(pool.state.clone());
     let gui = Gui::at(now, ledger, false);
-    gui.done(Command::CreateUser { user: user("root", false) });
+    gui.done(Command::CreateUser { user: User { role, ..user("root", false) } });
     let page = gui.get(path, &gui.sign_in("root", PASSWORD).await).await;
     assert_eq!(page.status(), StatusCode::OK, "{path}");
     page
@@ -91,6 +95,23 @@ async fn the_headline_gives_the_true_reason_of_each_denial() {
 }
 
 #[tokio::test]
+async fn only_a_reader_who_cannot_change_a_rule_is_sent_to_an_administrator() {
+    let mut pool = JobPool::new(4);
+    pool.rule(RuleKind::Deny, "eve", Some(0));
+    pool.rule(RuleKind::Cap, "bob", Some(1));
+    assert!(!is_granted(&mut pool, "eve", (TAG, 1)));
+    assert!(!is_granted(&mut pool, "bob", (TAG, 2)));
+    let license = format!("/licenses/{}", pool.license);
+    for path in ["/", "/reports/denials", "/search?q=eve", &license] {
+        get(&pool, path).await.says("is not allowed for this user or host. Rule:");
+        get_as(Role::ReadOnly, &pool, path).await.says("for this user or host; ask an administrator. Rule:");
+    }
+    for path in PAGES.into_iter().chain([license.as_str()]) {
+        get(&pool, path).await.lacks("an administrator");
+    }
+}
+
+#[tokio::test]
 async fn a_first_day_of_overage_is_out_of_compliance_without_advice_to_buy() {
     let mut pool = JobPool::new(2);
     let mut seats = JobPool::seats(TAG, 2);
@@ -117,10 +138,16 @@ async fn an_expired_subscription_is_renewed_and_not_bought() {
     pool.pass(2 * Millis::DAY);
     pool.summarize();
     let overview = get(&pool, "/").await;
-    overview.says(&format!("Renew 9 expired licenses The term expired after {}.", end.last_day()));
+    overview.says(&format!("A subscription expired on {} Renew 9 licenses.", end.last_day()));
     overview.says(&format!("Products stop on {}", end.plus(14 * Millis::DAY).day()));
     overview.says("To Buy To Renew Advice");
-    overview.says("0 9 Renew 9:");
+    overview.says("0 9 Renew: a term expired after");
+    overview.lacks("with 10 expired");
+    let page = license_page(&pool, "").await;
+    page.says("License SOLVER Out of Compliance Expired");
+    let parts = ["In Use", "Renew 9: a term expired", "Daily need", "Used by", "Terms", "Vendor policy", "History"];
+    assert!(parts.map(|part| page.text().find(part).unwrap()).is_sorted(), "{}", page.text());
+    page.lacks(" open><summary>");
 }
 
 #[tokio::test]

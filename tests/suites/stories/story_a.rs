@@ -34,6 +34,7 @@ fn accounts_and_synchronization_through_failover_and_fallback() {
     let clerk = Person::new(&scene);
     clerk.signs_in(VIP);
     clerk.goes_to(&["Accounts", "Account Requests"]);
+    clerk.click("summary:has(h2)");
     clerk.enter("Account", "TEST");
     clerk.enter("Smart account at central", "Corp");
     clerk.watches();

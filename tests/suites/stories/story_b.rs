@@ -73,25 +73,15 @@ fn products_through_failover_and_fallback() {
     person.station("09-fallback-products");
 }
 
-/// Step 1: the host common name is set on the security page, and is used after the next synchronization.
+/// Step 1: the host common name is set on the security page, and is used at once.
 fn named(person: &Person) {
     person.synchronizes("TEST-1");
     person.goes_to(&["Security"]);
-    assert_eq!(
-        [person.facts("Host common name"), person.facts("Signed by")],
-        [[VIP.to_owned()], ["central".to_owned()]]
-    );
+    assert_eq!(person.facts("Host common name"), [VIP]);
+    person.follows("Change host common name");
     person.enter("New host common name", FQDN);
     person.press("Save");
     person.until_says("Setting saved.");
-    person.until_says("takes effect with the next synchronization of an account");
-    assert!(person.facts("Pending")[0].starts_with(FQDN), "{:?}", person.facts("Pending"));
-    assert_eq!(person.facts("Host common name"), [VIP]);
-    person.station("01-name-pending");
-    person.goes_to(&["Alerts"]);
-    person.until_says("Common Name Pending");
-    person.synchronizes("TEST-1");
-    person.goes_to(&["Security"]);
     assert_eq!(person.facts("Host common name"), [FQDN]);
     assert!(person.facts("Pending").is_empty());
     person.station("02-name-in-force");
@@ -100,6 +90,7 @@ fn named(person: &Person) {
 /// The page warns before it saves a name that products do not use.
 fn renamed_in_vain(person: &Person) {
     person.goes_to(&["Security"]);
+    person.follows("Change host common name");
     person.enter("New host common name", "other.lab.example");
     person.press("Save");
     person.until_says(&format!("The new certificate for other.lab.example will not contain {FQDN}."));
@@ -114,6 +105,7 @@ fn renamed_in_vain(person: &Person) {
 fn token(person: &Person) -> String {
     person.goes_to(&["Inventory"]);
     person.follows("Default");
+    person.follows("New token");
     person.enter("Description", "the story's products");
     person.press("Create token");
     person.until_says("Waiting for the first product…");

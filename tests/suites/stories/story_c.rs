@@ -60,8 +60,9 @@ fn the_pages_after_teardown_of_the_standby_and_then_of_the_active_node() {
     person.station("06-stand-alone-administration");
     has_all(&person);
 
-    // The host common name becomes the node's own address. After a synchronization, the product changes its URL.
+    // The host common name becomes the node's own address. Then the product changes its URL.
     person.goes_to(&["Security"]);
+    person.follows("Change host common name");
     person.enter("New host common name", OWN);
     person.press("Save");
     person.until_says("The new certificate for 10.77.0.5 will not contain 10.77.0.12.");
@@ -69,7 +70,6 @@ fn the_pages_after_teardown_of_the_standby_and_then_of_the_active_node() {
     person.station("07-name-warning");
     person.press("Save anyway");
     person.until_says("Setting saved.");
-    person.synchronizes("TEST-1");
     person.goes_to(&["Security"]);
     assert_eq!(person.facts("Host common name"), [OWN]);
     person.station("08-own-name");

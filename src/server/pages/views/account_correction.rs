@@ -21,7 +21,7 @@ pub fn form(state: &State, viewer: &Viewer, account: &Account, action: String) -
         AccountStatus::Approved => "Save and try again",
         _ => return None,
     };
-    Some(Fields::new("", action, button, fields(account)).editing())
+    Some(Fields::new("Correct the request", action, button, fields(account)).editing())
 }
 
 /// `None` if the account is not registered, or this user may not reconnect it.

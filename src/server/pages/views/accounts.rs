@@ -147,7 +147,7 @@ impl Change {
 /// The accounts that wait for approval or registration.
 const PENDING: [AccountStatus; 2] = [AccountStatus::Requested, AccountStatus::Approved];
 
-pub fn request_form(state: &State, title: &'static str, action: &str) -> Fields {
+fn request_form(state: &State) -> Fields {
     let fields = [
         field("name", "Account").required().hint("The name of the account on this server."),
         field("smart-account", "Smart account at central").required().about("smart_account"),
@@ -162,7 +162,8 @@ pub fn request_form(state: &State, title: &'static str, action: &str) -> Fields 
     let vendors = state.vendors().map(|vendor| (format!("id:{}", vendor.id), vendor.name));
     let vendors = std::iter::once((String::new(), "Choose a vendor")).chain(vendors);
     let vendor = state.has_several_vendors().then(|| field("vendor", "Vendor").select(vendors).required());
-    Fields::new(title, action, "Request account", vendor.into_iter().chain(fields))
+    let title = "Request an account without an invitation";
+    Fields::new(title, "/accounts/requests", "Request account", vendor.into_iter().chain(fields)).folded(true)
 }
 
 async fn list(app: &App, viewer: &Viewer, entered: Entered) -> Answer {
@@ -216,20 +217,21 @@ async fn list(app: &App, viewer: &Viewer, entered: Entered) -> Answer {
         .empty(empty)
         .counting_all();
     let may = viewer.may(Action::ManageAccounts, Place::Server, &state);
-    let shell = frame(&state, viewer, HREF, "Accounts")
-        .entered(entered)
-        .verbs((may && !requests).then(|| Verb::link("New account", "/accounts/requests")));
-    Ok(shell
-        .table(table)
-        .form((may && requests).then(|| request_form(&state, "New account", "/accounts/requests")))
-        .page())
+    let shell = frame(&state, viewer, HREF, "Accounts").entered(entered).verbs(connect_button(&state, viewer));
+    Ok(shell.table(table).form((may && requests).then(|| request_form(&state))).page())
+}
+
+/// The way to add a vendor or an account. `None` if the user may not.
+pub fn connect_button(state: &State, viewer: &Viewer) -> Option<Verb> {
+    let may_connect = viewer.may(Action::ManageAccounts, Place::Server, state);
+    may_connect.then(|| Verb::link("Connect with an invitation", "/connect"))
 }
 
 async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Answer {
     list(&app, &viewer, Entered::default()).await
 }
 
-/// Requests an account with the values of [`request_form`], and returns its id.
+/// Requests an account with the values of the form for a request, and returns its id.
 pub async fn create(app: &App, viewer: &Viewer, form: &Form) -> Result<u64, AdminError> {
     let field = |name| form.get(name).trim().to_owned();
     let asked = RequestAccountRequest {
@@ -260,8 +262,9 @@ pub async fn page_of(app: &App, viewer: &Viewer, id: u64, entered: Entered) -> A
     let account = find(&state, viewer, id)?;
     let row = Accounts::show(&app.context.service, viewer.look(named(id))).await?;
     let changes = Change::of(&row, viewer, &state);
-    let contact = (!changes.is_empty())
-        .then(|| Fields::new("Contact", format!("{HREF}/{id}/contact"), "Save", [contact_field(account)]).editing());
+    let contact = (!changes.is_empty()).then(|| {
+        Fields::new("Change contact", format!("{HREF}/{id}/contact"), "Save", [contact_field(account)]).editing()
+    });
     let verbs = changes
         .into_iter()
         .filter(|verb| verb.text != "Correct")
@@ -269,11 +272,8 @@ pub async fn page_of(app: &App, viewer: &Viewer, id: u64, entered: Entered) -> A
     let shell = frame(&state, viewer, HREF, &row.name)
         .lead(Cell::from(badge(row.status())).and(entered.error.is_none().then(|| prose(&row.status_reason))))
         .entered(entered)
-        .verbs(verbs);
-    let shell = match account_correction::form(&state, viewer, account, format!("{HREF}/{id}/correct")) {
-        Some(form) => shell.heading("Correct the request").form(form).heading("Account"),
-        None => shell,
-    };
+        .verbs(verbs)
+        .form(account_correction::form(&state, viewer, account, format!("{HREF}/{id}/correct")));
     let vendor = row.vendor.as_ref().map(|name| ("Vendor", Cell::from(name)));
     let shell = shell.facts(vendor.into_iter().chain(facts![
         ("Requested By", Cell::from(&row.requested_by).below(when(&row.requested))),
@@ -308,8 +308,10 @@ async fn set_contact(Of(app): Of<Arc<App>>, Path(id): Path<u64>, Posted { viewer
         return page_of(&app, &viewer, id, Entered::refused(form, error)).await;
     }
     let asked = SetContactRequest { account: named(id).account, contact: Some(form.get("contact").trim().to_owned()) };
-    let result = Accounts::set_contact(&app.context.service, viewer.request(&form, asked)).await;
-    finish(result, Done::Saved, &format!("/accounts/{id}"))
+    match Accounts::set_contact(&app.context.service, viewer.request(&form, asked)).await {
+        Ok(_) => Ok(Done::Saved.at(&format!("{HREF}/{id}"))),
+        Err(error) => page_of(&app, &viewer, id, Entered::refused(form, error)).await,
+    }
 }
 
 /// The reference of an account for the service.
@@ -347,6 +349,9 @@ async fn change(
     match carry_out(&app, &viewer, &form, id, verb).await {
         Err(error) if verb == Change::Approve && error.kind == Kind::State => {
             page_of(&app, &viewer, id, account_correction::refused(form, error)).await
+        }
+        Ok(()) if find(&app.state(), &viewer, id)?.status == license::AccountStatus::Approved => {
+            Ok(Done::AccountWaits.at(&format!("{HREF}/{id}")))
         }
         result => finish(result, verb.done(), &format!("{HREF}/{id}")),
     }

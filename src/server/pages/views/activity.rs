@@ -1,21 +1,30 @@
-//! The activity log, and the other logs, which are saved filters of it.
+//! The Activity page. The event logs of other pages are its filters.
 
 use crate::App;
 use crate::view::{Viewer, frame, server_failed};
 use axum::extract::State as Of;
+use axum::response::Response;
 use axum::{Extension, Router};
+use http::Uri;
+use license::State;
 use reports::activity::{EVENTS, gaps, table};
 use std::sync::Arc;
 use web::cell::Cell;
+use web::list::href;
 use web::preferences::blocking;
 use web::routing::get;
+use web::table::Verb;
 
-/// The path, the page in the navigation, the title, and the filter.
-const LOGS: [(&str, &str, &str, &str); 4] = [
-    ("/activity", "/activity", "Activity", ""),
-    ("/event-log", "/event-log", "Event Log", EVENTS),
-    ("/accounts/log", "/accounts", "Accounts", "account"),
-    ("/high-availability/log", "/high-availability", "High Availability", "cluster"),
+const HREF: &str = "/activity";
+const TITLE: &str = "Activity";
+const ALERTS: &str = "alert";
+
+/// The tabs that lead here: the path, the kind that it selects, and the name of its download.
+const LOGS: [(&str, &str, &str); 4] = [
+    ("/event-log", EVENTS, "Event Log"),
+    ("/accounts/log", "account", "Accounts"),
+    ("/high-availability/log", "cluster", "High Availability"),
+    ("/alerts/log", ALERTS, TITLE),
 ];
 
 /// The text below a title, and a line for each kind of rows that are missing.
@@ -24,19 +33,32 @@ pub fn with_gaps(lead: &str, gaps: Vec<String>) -> Cell {
 }
 
 pub fn routes() -> Router<Arc<App>> {
-    LOGS.into_iter().fold(Router::new(), |router, (path, under, title, fixed)| {
-        let show = move |Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>| async move {
-            let page = blocking(move || {
-                let state = app.state();
-                let (scope, asked) = (viewer.scope(&state), viewer.asked());
-                let table = table(&scope, &asked, fixed);
-                frame(&state, &viewer, under, title)
-                    .lead(with_gaps("", gaps(&scope, &asked, fixed)))
-                    .table(if path == under { viewer.with_places(&state, table) } else { table })
-                    .page()
-            });
-            page.await.unwrap_or_else(|error| server_failed(&error))
+    let all = |Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>| show(app, viewer, TITLE);
+    LOGS.into_iter().fold(Router::new().route(HREF, get(all)), |router, (path, kind, file_name)| {
+        let filtered = move |Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>| async move {
+            let Some(uri) = with_kind(&viewer.uri, kind) else { return super::not_found().await };
+            show(app, Viewer { uri, ..viewer }, file_name).await
         };
-        router.route(path, get(show))
+        router.route(path, get(filtered))
     })
+}
+
+/// The URL of this page with the other parameters of `uri`. `None` if it would be too long.
+fn with_kind(uri: &Uri, kind: &str) -> Option<Uri> {
+    let others = uri.query().unwrap_or_default().split('&').filter(|pair| !pair.starts_with("kind="));
+    format!("{HREF}?kind={kind}&{}", Vec::from_iter(others).join("&")).parse().ok()
+}
+
+async fn show(app: Arc<App>, viewer: Viewer, file_name: &'static str) -> Response {
+    blocking(move || page(&app.state(), &viewer, file_name)).await.unwrap_or_else(|error| server_failed(&error))
+}
+
+fn page(state: &State, viewer: &Viewer, file_name: &str) -> Response {
+    let (scope, asked) = (viewer.scope(state), viewer.asked());
+    let cleared = href("/alerts/history", [("va", asked.filter("va"))]);
+    frame(state, viewer, HREF, asked.title_or_file_name(TITLE, file_name))
+        .lead(with_gaps("", gaps(&scope, &asked, "")))
+        .verbs((asked.filter("kind") == ALERTS).then(|| Verb::link("Messages of cleared alerts", cleared)))
+        .table(viewer.with_places(state, table(&scope, &asked, "")))
+        .page()
 }

@@ -90,7 +90,8 @@ async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> An
         .empty(empty)
         .quick(quick)
         .period("Raised from");
-    Ok(frame(&state, &viewer, HREF, "Alerts").table(viewer.with_places(&state, table)).page())
+    let title = if cleared { asked.title_or_file_name("Cleared alerts", "Alerts") } else { "Alerts" };
+    Ok(frame(&state, &viewer, HREF, title).table(viewer.with_places(&state, table)).page())
 }
 
 async fn acknowledge(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Answer {

@@ -264,6 +264,7 @@ struct AvailabilityPage {
     shell: Shell,
     headline: Headline,
     verdict: String,
+    has_successor: bool,
     survival: Vec<(&'static str, Cell)>,
     upgrade: Option<String>,
     standalone: bool,
@@ -305,9 +306,8 @@ async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Re
         .filter(|_| successor && may(&viewer, &state))
         .map(|(word, text, _)| Verb::link(text, format!("{HREF}/{word}")));
     let template = AvailabilityPage {
-        shell: frame(&state, &viewer, HREF, "High Availability")
-            .verbs(verbs)
-            .lead((!successor).then_some("No standby can take over now.")),
+        shell: frame(&state, &viewer, HREF, "High Availability").verbs(verbs),
+        has_successor: successor,
         verdict: headline.rest_of(&status.verdict).to_owned(),
         headline,
         survival,

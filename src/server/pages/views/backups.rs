@@ -26,6 +26,7 @@ use tokio::time::timeout;
 use tokio_stream::wrappers::ReceiverStream;
 use web::cell::{Cell, prose};
 use web::routing::{get, post};
+use web::table::Verb;
 use zeroize::Zeroizing;
 
 const HREF: &str = "/backups";
@@ -119,7 +120,8 @@ async fn page_of(app: &App, viewer: &Viewer, outcome: Outcome) -> Response {
     let state = app.state();
     let saved = recorded(&state, license::BACKUP_SAVED).into_iter().take(SHOWN);
     let template = BackupsPage {
-        shell: frame(&state, viewer, HREF, "Backups"),
+        shell: frame(&state, viewer, HREF, "Backups")
+            .verbs([Verb::link("Create a backup", "#create"), Verb::link("Check a backup", "#check")]),
         saved: saved.map(|(at, actor, text)| (Time(at), actor.to_owned(), text.clone())).collect(),
         folder: calls::settings::value(state.settings(), "backup-folder").to_owned(),
         failure: failure(&state),

@@ -50,7 +50,7 @@ fn fields(state: &State, viewer: &Viewer, license: &License) -> Fields {
         field("borrow_days", "Borrow for").number(1, license::MAX_BORROW_DAYS, "days"),
         field("token_id", "Token ID").hint("Only for a token with a fixed user or group."),
     ];
-    Fields::new("Request", "", "Explain", fields).says(&format!(
+    Fields::new("", "", "Explain", fields).says(&format!(
         "Check whether a user on a given host would get {} now. This changes nothing.",
         licenses::name(license)
     ))

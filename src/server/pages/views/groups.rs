@@ -142,9 +142,9 @@ fn group_page(state: &State, viewer: &Viewer, id: u64, entered: Entered) -> Answ
     Ok(frame(state, viewer, HREF, &group.name)
         .entered(entered)
         .lead(state.virtual_account(group.va).map(|va| viewer.everything(state).va_link(va)))
+        .form(may.then(|| Fields::new("Add members", format!("{HREF}/{id}"), "Add", member_fields())))
         .verbs([rules].into_iter().chain(may.then(|| Verb::link("Delete", format!("{HREF}/{id}/delete")))))
         .table(table)
-        .form(may.then(|| Fields::new("Add members", format!("{HREF}/{id}"), "Add", member_fields())))
         .page())
 }
 

@@ -75,11 +75,9 @@ async fn page_of(app: &App, viewer: &Viewer, entered: Entered) -> Response {
         ));
     let shell = frame(&state, viewer, UNDER, "Admin identities")
         .entered(entered)
-        .verbs((!viewer.retired).then(|| Verb::link("Download cluster-ca.pem", "/security/cluster-ca.pem")));
-    Shell { still: !viewer.user.preferences.live, ..shell.live(HREF, table) }
         .form(may.then_some(form))
-        .form(help)
-        .page()
+        .verbs((!viewer.retired).then(|| Verb::link("Download cluster-ca.pem", "/security/cluster-ca.pem")));
+    Shell { still: !viewer.user.preferences.live, ..shell.live(HREF, table) }.form(help).page()
 }
 
 async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Response {

@@ -2,7 +2,7 @@
 
 use super::instance_changes::{REMOVE, TRANSFER};
 use crate::App;
-use crate::act::{Answer, Done, Entered, Posted, finish};
+use crate::act::{Answer, Done, Entered, Posted};
 use crate::view::when;
 use crate::view::{Badge, Time, Tone, Viewer, frame};
 use axum::extract::{Path, State as Of};
@@ -264,7 +264,7 @@ async fn page_of(app: Arc<App>, viewer: Viewer, id: u64, entered: Entered) -> An
         ));
     }
     let location = viewer.may_somewhere(Action::ManageInstances).then(|| {
-        Fields::new("Location", format!("{HREF}/{id}/location"), "Save", [location_field(instance)]).editing()
+        Fields::new("Change location", format!("{HREF}/{id}/location"), "Save", [location_field(instance)]).editing()
     });
     Ok(shell
         .heading("Events")
@@ -301,6 +301,8 @@ async fn set_location(Of(app): Of<Arc<App>>, Path(id): Path<u64>, Posted { viewe
     }
     let InstanceRef { account, instance } = named(id);
     let asked = SetLocationRequest { account, instance, location: Some(form.get("location").trim().to_owned()) };
-    let result = Instances::set_location(&app.context.service, viewer.request(&form, asked)).await;
-    finish(result, Done::Saved, &format!("/product-instances/{id}"))
+    match Instances::set_location(&app.context.service, viewer.request(&form, asked)).await {
+        Ok(_) => Ok(Done::Saved.at(&format!("{HREF}/{id}"))),
+        Err(error) => page_of(app, viewer, id, Entered::refused(form, error)).await,
+    }
 }

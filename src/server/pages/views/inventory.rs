@@ -1,27 +1,23 @@
 //! The page General of the inventory: the virtual accounts and their registration tokens.
 
+use super::tokens;
 use crate::App;
-use crate::act::{Answer, Confirm, Done, Entered, Posted, finish, or_back};
-use crate::view::{Badge, Time, Tone, Viewer, frame};
-use crate::view::{counted, when};
+use crate::act::{Answer, Confirm, Done, Entered, Posted, or_back};
+use crate::view::{Time, Viewer, counted, frame};
 use axum::extract::{Path, State as Of};
 use axum::response::Response;
 use axum::{Extension, Router};
-use license::{Account, Action, AlertKey, AlertKind, Place, State, Token, TokenId, VirtualAccount, VirtualAccountId};
+use license::{Account, Action, AlertKey, AlertKind, Place, State, VirtualAccount, VirtualAccountId};
 use net::{AdminError, Kind};
-use proto::admin::{
-    CreateTokenReply, CreateTokenRequest, CreateVirtualAccountRequest, ListTokensRequest, RenameVirtualAccountRequest,
-    TokenRef, TokenStatus, VirtualAccountRef,
-};
-use proto::calls::{Tokens, VirtualAccounts};
+use proto::admin::{CreateVirtualAccountRequest, RenameVirtualAccountRequest, VirtualAccountRef};
+use proto::calls::VirtualAccounts;
 use reports::Scope;
 use std::sync::Arc;
 use web::cell::{Cell, link};
 use web::fields::{Field, Fields, field, merge};
-use web::form::Form;
 use web::routing::{get, post};
 use web::shell::Copies;
-use web::table::{Column, Row, Table, Verb, column, numbers};
+use web::table::{Column, Table, Verb, column, numbers};
 use web::{cells, facts};
 
 const HREF: &str = "/inventory";
@@ -30,14 +26,10 @@ pub fn routes() -> Router<Arc<App>> {
     Router::new()
         .route(HREF, get(show).merge(post(create)))
         .route("/inventory/{va}", get(virtual_account))
-        .route("/inventory/{va}/tokens", post(create_token))
         .route("/inventory/{va}/rename", post(rename))
         .route("/inventory/{va}/delete", get(confirm_delete).merge(post(delete)))
-        .route("/inventory/{va}/tokens/{token}/revoke", get(confirm_revoke).merge(post(revoke)))
-        .route("/inventory/{va}/tokens/{token}/show", post(reveal))
 }
 
-pub const KEEP_SECRET: &str = "Enter this on the product. Keep the token secret: any client that has it can register.";
 pub const COLUMNS: &[Column] = &[
     column("Virtual Account"),
     column("Account"),
@@ -77,7 +69,7 @@ async fn inventory(app: &App, viewer: &Viewer, entered: Entered) -> Response {
     let rows = scope.vas.iter().map(|(_, va)| (calls::virtual_account_message(&state, va), row(&scope, va)));
     let table = Table::of_messages(&viewer.asked(), COLUMNS, rows)
         .search("Virtual account")
-        .empty("No virtual accounts yet. Request an account first.");
+        .empty("No virtual accounts yet. Connect to a vendor first.");
     let form = (!accounts.is_empty()).then(|| {
         Fields::new(
             "New virtual account",
@@ -86,9 +78,7 @@ async fn inventory(app: &App, viewer: &Viewer, entered: Entered) -> Response {
             [field("account", "In account").select(accounts), field("name", "Name").required()],
         )
     });
-    let shell = frame(&state, viewer, HREF, "Inventory")
-        .entered(entered)
-        .verbs(form.as_ref().map(|_| Verb::link("New virtual account", "#name")));
+    let shell = frame(&state, viewer, HREF, "Inventory").entered(entered);
     shell.table(viewer.with_places(&state, table)).form(form).page()
 }
 
@@ -107,106 +97,30 @@ async fn create(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Respo
     }
 }
 
-/// The status of a token.
-const fn badge(status: TokenStatus) -> Badge {
-    match status {
-        TokenStatus::Active => Badge(Tone::Good, "Active"),
-        TokenStatus::Expired | TokenStatus::Unspecified => Badge(Tone::Plain, "Expired"),
-        TokenStatus::Exhausted => Badge(Tone::Plain, "Exhausted"),
-        TokenStatus::Revoked => Badge(Tone::Plain, "Revoked"),
-    }
-}
-
-async fn page_of(app: &App, viewer: &Viewer, id: u64, shown: Option<String>, entered: Entered) -> Answer {
+pub async fn page_of(app: &App, viewer: &Viewer, id: u64, shown: Option<Copies>, entered: Entered) -> Answer {
     let state = app.state();
     let (account, va) = find(&state, viewer, id, Action::Look)?;
-    let VirtualAccountRef { account: of, virtual_account } = named(account, va);
-    let asked = ListTokensRequest { account: of, virtual_account, sort: "-id".into(), ..Default::default() };
-    let tokens = Tokens::list(&app.context.service, viewer.look(asked)).await?.tokens;
     let [may_tokens, may_manage] = [Action::ManageTokens, Action::ManageVirtualAccounts]
         .map(|action| viewer.may(action, Place::VirtualAccount(va.id), &state));
-    let rows = tokens.iter().map(|token| {
-        let (path, active) =
-            (format!("{HREF}/{id}/tokens/{}", token.id), may_tokens && token.status() == TokenStatus::Active);
-        let name = if token.description.is_empty() { format!("Token {}", token.id) } else { token.description.clone() };
-        let uses = Cell::from(token.uses).and((token.max_uses > 0).then(|| Cell::from("of").and(token.max_uses)));
-        let fixed = [("user", &token.user), ("group", &token.group)].into_iter().filter(|(_, name)| !name.is_empty());
-        let fixed = Cell::joined(fixed.map(|(kind, name)| format!("{kind} {name}")), ", ");
-        let fixed = (!fixed.is_empty()).then(|| Cell::from(format!("ID {}, for", token.id)).and(fixed));
-        let cells = cells![
-            Cell::from(name).below(fixed),
-            badge(token.status()),
-            token.expires.map_or("Never".into(), |_| Cell::from(when(&token.expires))),
-            uses.below(token.ephemeral.then_some("jobs at once")),
-            if token.export_controlled { "Allowed" } else { "Not allowed" },
-            Cell::from(when(&token.created)).below(&token.created_by)
-        ];
-        let is_extensible = may_tokens && token.status() != TokenStatus::Revoked;
-        let verbs = [
-            active.then(|| Verb::post("Show", format!("{path}/show"))),
-            is_extensible.then(|| Verb::link("Extend", format!("{path}/extend"))),
-            is_extensible.then(|| Verb::link("Revoke", format!("{path}/revoke"))),
-        ];
-        Row::new(cells, verbs.into_iter().flatten())
-    });
-    let table = Table::small(
-        &[
-            column("Description"),
-            column("Status"),
-            column("Expires"),
-            numbers("Uses"),
-            column("Export-controlled"),
-            column("Created"),
-        ],
-        rows,
-    );
-    let fields = [
-        field("description", "Description"),
-        field("days", "Valid for")
-            .number(1, license::MAX_TOKEN_DAYS, "days")
-            .with("placeholder", license::TOKEN_DAYS)
-            .about("expires_days"),
-        no_expiry_field(),
-        field("uses", "Maximum uses")
-            .number(0, license::MAX_TOKEN_USES, "")
-            .with("placeholder", license::TOKEN_USES)
-            .about("max_uses")
-            .hint("Enter 0 for no limit."),
-        field("replaces", "Serial number of the device to replace")
-            .hint("Only for a device that was reset or exchanged. The token can then be used once."),
-        field("ephemeral", "For jobs").kind("checkbox").hint(
-            "Jobs hold only floating seats and are removed when their lease expires. Maximum uses then limits the \
-             number of concurrent jobs.",
-        ),
-        field("user", "Fixed user")
-            .hint("Products that register with this token count as this user, whichever user they report."),
-        field("group", "Fixed group")
-            .hint("Products that register with this token belong to this group and cannot claim another."),
-        field("export", "Allow export-controlled functionality").kind("checkbox"),
-    ];
+    let tokens = tokens::of_virtual_account(app, viewer, named(account, va)).await?;
+    let new_token = may_tokens.then(|| tokens::form(format!("{HREF}/{id}/tokens"), None));
+    let rename = Fields::new("Rename", format!("{HREF}/{id}/rename"), "Save", [name_field(va)]).editing();
     let counts = ["Account", "Licenses", "Product Instances"]
         .into_iter()
         .zip(row(&viewer.everything(&state), va).into_iter().skip(1));
     let shell = frame(&state, viewer, HREF, &va.name)
         .entered(entered)
         .lead((va.id == account.default_va).then_some("The default virtual account."))
+        .form(new_token)
+        .form(may_manage.then_some(rename))
         .verbs((may_manage && va.id != account.default_va).then(|| Verb::link("Delete", format!("{HREF}/{id}/delete"))))
-        .part(shown.map(|token| Copies {
-            title: "Registration token",
-            says: KEEP_SECRET.to_owned(),
-            values: vec![("token", "Token", token)],
-        }))
+        .part(shown)
         .facts(counts.chain(facts![
             ("At central", format!("{} / {}", account.smart_account, account.virtual_account)),
             ("Created", Time(va.created))
         ]))
         .heading("Registration tokens")
-        .table(table.empty("No registration tokens. Create one to register products."))
-        .form(may_tokens.then(|| Fields::new("New token", format!("{HREF}/{id}/tokens"), "Create token", fields)))
-        .form(
-            may_manage
-                .then(|| Fields::new("Rename", format!("{HREF}/{id}/rename"), "Rename", [name_field(va)]).editing()),
-        );
+        .table(tokens);
     Ok(shell.page())
 }
 
@@ -214,7 +128,7 @@ async fn virtual_account(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Vie
     page_of(&app, &viewer, id, None, Entered::default()).await
 }
 
-fn find<'a>(
+pub fn find<'a>(
     state: &'a State,
     viewer: &Viewer,
     id: u64,
@@ -229,85 +143,8 @@ fn find<'a>(
     Ok(found)
 }
 
-fn named(account: &Account, va: &VirtualAccount) -> VirtualAccountRef {
+pub fn named(account: &Account, va: &VirtualAccount) -> VirtualAccountRef {
     VirtualAccountRef { account: format!("id:{}", account.id), virtual_account: format!("id:{}", va.id) }
-}
-
-async fn create_token(Of(app): Of<Arc<App>>, Path(id): Path<u64>, Posted { viewer, form }: Posted) -> Answer {
-    match make_token(&app, &viewer, id, &form).await {
-        Ok(made) => Ok(super::register::created(&app.state(), &viewer, made)),
-        Err(error) => page_of(&app, &viewer, id, None, Entered::refused(form, error)).await,
-    }
-}
-
-pub async fn make_token(app: &App, viewer: &Viewer, id: u64, form: &Form) -> Result<CreateTokenReply, AdminError> {
-    let state = app.state();
-    let (account, va) = find(&state, viewer, id, Action::Look)?;
-    let VirtualAccountRef { account, virtual_account } = named(account, va);
-    let asked = CreateTokenRequest {
-        account,
-        virtual_account,
-        description: form.get("description").trim().to_owned(),
-        expires_days: form.number("days", "the number of days")?,
-        max_uses: form.number("uses", "the number of uses")?,
-        export_controlled: form.get("export").as_str() == "yes",
-        ephemeral: form.get("ephemeral").as_str() == "yes",
-        replaces: form.get("replaces").trim().to_owned(),
-        no_expiry: form.text("no-expiry") == "yes",
-        user: form.text("user"),
-        group: form.text("group"),
-    };
-    Tokens::create(&app.context.service, viewer.request(form, asked)).await
-}
-
-async fn reveal(Of(app): Of<Arc<App>>, Path((id, token)): Path<(u64, u64)>, Posted { viewer, form }: Posted) -> Answer {
-    let text = async {
-        let state = app.state();
-        let (account, va) = find(&state, &viewer, id, Action::Look)?;
-        let VirtualAccountRef { account, virtual_account } = named(account, va);
-        let asked = ListTokensRequest { account, virtual_account, id: token, reveal: true, ..Default::default() };
-        let found = Tokens::list(&app.context.service, viewer.request(&form, asked)).await?.tokens.pop();
-        found.and_then(|t| t.token).ok_or_else(|| AdminError::new(Kind::NotFound, "this token does not exist"))
-    };
-    let text = or_back(text.await, &format!("/inventory/{id}"))?;
-    page_of(&app, &viewer, id, Some(text), Entered::default()).await
-}
-
-async fn confirm_revoke(
-    Of(app): Of<Arc<App>>,
-    Extension(viewer): Extension<Viewer>,
-    Path((id, token)): Path<(u64, u64)>,
-) -> Answer {
-    let state = app.state();
-    let back = format!("/inventory/{id}");
-    let uses = or_back(check_token(&state, &viewer, id, token), &back)?.uses;
-    let says = [
-        "Products can no longer register with this token.",
-        &format!("Products that have registered with it stay registered: {uses}."),
-    ];
-    Confirm::new(frame(&state, &viewer, HREF, "Revoke token"), "Revoke", &says, &back).page()
-}
-
-/// The token, if it belongs to the virtual account and this user may change it.
-pub fn check_token<'a>(state: &'a State, viewer: &Viewer, id: u64, token: u64) -> Result<&'a Token, AdminError> {
-    find(state, viewer, id, Action::ManageTokens)?;
-    let found = state.token(TokenId(token)).filter(|token| token.va.0 == id);
-    found.ok_or_else(|| AdminError::new(Kind::NotFound, "this token does not exist"))
-}
-
-pub fn no_expiry_field() -> Field {
-    field("no-expiry", "Never expires")
-        .kind("checkbox")
-        .hint("For a connection string that you deploy to desktops or jobs.")
-}
-
-async fn revoke(Of(app): Of<Arc<App>>, Path((id, token)): Path<(u64, u64)>, Posted { viewer, form }: Posted) -> Answer {
-    let result = async {
-        check_token(&app.state(), &viewer, id, token)?;
-        let asked = TokenRef { id: token, ..Default::default() };
-        Tokens::revoke(&app.context.service, viewer.request(&form, asked)).await
-    };
-    finish(result.await, Done::TokenRevoked, &format!("/inventory/{id}"))
 }
 
 fn name_field(va: &VirtualAccount) -> Field {

@@ -51,7 +51,9 @@ struct LicensePage {
     queue: Table,
     denials: Table,
     allocation: Table,
-    rule_form: Option<Fields>,
+    has_denials: bool,
+    /// The last change. Its section is open.
+    changed: Option<Done>,
     several: bool,
     pools: Table,
     /// For floating seats, it takes the place of `chart`.
@@ -111,7 +113,8 @@ impl LicensePage {
         let may_transfer = viewer.may(Action::ManageLicenses, Place::Account(account.id), state);
         let may_allocate = viewer.may_somewhere(Action::ManageInstances);
         let label = field("add", "New label").required().hint("Separate several labels with commas.");
-        let lead = Cell::from(&license.tag)
+        let lead = Cell::joined(badges(&pools), " ")
+            .and(&license.tag)
             .and("·")
             .and(all.account_link(Some(account.id)))
             .and(license.export_controlled.then_some(Badge(Tone::Plain, "Export-controlled")));
@@ -120,18 +123,20 @@ impl LicensePage {
         let is_floating = license.policy.lease_seconds > 0;
         let seat_history = href("/reports/seat-history", [("va", &*account.id.to_string()), ("license", &license.tag)]);
         let records = denials::latest(vas.iter().flat_map(|(_, va)| state.pool_denials(va.id, license.id)));
-        let mut shell = frame(state, viewer, HREF, &name(license))
+        let rules_path = format!("{HREF}/{id}/rules");
+        let shell = frame(state, viewer, HREF, &name(license))
             .lead(lead)
-            .verbs(may_allocate.then(|| Verb::link("Add rule", format!("{HREF}/{id}#add-rule"))))
+            .entered(entered)
+            .form(may_allocate.then(|| allocation::rule_form(state, viewer, license, &rules_path)))
             .verbs([Verb::link("Explain a request", format!("{HREF}/{id}/explain"))])
             .verbs(is_floating.then(|| Verb::link("Seat history", seat_history)))
             .verbs(may_transfer.then(|| Verb::link("Limit overage", format!("{HREF}/{id}/overage"))))
-            .entered(entered)
-            .form(may_transfer.then(|| Fields::new("", format!("{HREF}/{id}/labels"), "Add label", [label])));
+            .form(
+                may_transfer.then(|| Fields::new("Add a label", format!("{HREF}/{id}/labels"), "Add label", [label])),
+            );
         let several = pools.len() > 1;
         let known_columns: &[&str] = if several { &["License"] } else { &["License", "Virtual Account"] };
         let holders = summary.holders.iter().map(|seat| seats::holder(&all, seat, may_allocate));
-        let rules_path = format!("{HREF}/{id}/rules");
         let advice = summary.advice.take().unwrap_or_default();
         Ok(Self {
             id,
@@ -143,7 +148,8 @@ impl LicensePage {
             queue: seats::queue(&all, &summary.queue, may_allocate).hiding(known_columns),
             denials: recent_denials(state, &records),
             allocation: shell.with_forms(allocation::rules(&all, &summary.rules, may_allocate.then_some(&rules_path))),
-            rule_form: may_allocate.then(|| shell.filled(allocation::rule_form(state, viewer, license, &rules_path))),
+            has_denials: !records.is_empty(),
+            changed: Done::named(&viewer.uri),
             summary,
             several,
             pools: Table::small(&COLUMNS[2..], rows).empty("No licenses are purchased or in use."),
@@ -160,6 +166,26 @@ impl LicensePage {
             shell,
         })
     }
+}
+
+/// Whether the usage is covered, and the state of the terms if none of them is active.
+fn badges(pools: &[proto::admin::License]) -> impl Iterator<Item = Badge> {
+    let has = |status| pools.iter().flat_map(|one| &one.terms).any(|term| term.status() == status);
+    let compliance = if pools.iter().any(|one| one.balance < 0) {
+        Badge(Tone::Bad, "Out of Compliance")
+    } else {
+        Badge(Tone::Good, "In Compliance")
+    };
+    let terms = [TermStatus::Suspended, TermStatus::Active, TermStatus::Expired, TermStatus::NotStarted];
+    let inactive = match terms.into_iter().find(|status| has(*status)) {
+        None | Some(TermStatus::Active) => None,
+        Some(status) => Some(Badge(Tone::Bad, badge(status).1)),
+    };
+    let is_denied = pools.iter().any(|one| one.unmet > 0);
+    let denied = is_denied.then_some(Badge(Tone::Bad, "Requests denied"));
+    // A license that products cannot get is not shown as healthy.
+    let is_misleading = compliance.0 == Tone::Good && (is_denied || inactive.is_some());
+    [(!is_misleading).then_some(compliance), inactive, denied].into_iter().flatten()
 }
 
 fn figures(pools: &[proto::admin::License], advice: &PurchaseAdvice) -> Vec<(&'static str, Cell)> {

@@ -46,6 +46,7 @@ mod standby;
 mod support;
 mod synchronization;
 mod token_extension;
+mod tokens;
 mod usage;
 mod users;
 mod vendors;
@@ -106,6 +107,7 @@ pub fn routes() -> Router<Arc<App>> {
         .merge(synchronization::routes())
         .merge(users::routes())
         .merge(token_extension::routes())
+        .merge(tokens::routes())
         .merge(vendors::routes())
 }
 

@@ -1,13 +1,13 @@
-//! The first page. Its title is the answer: how many licenses are missing. Then what to buy or move, and what comes next.
+//! The first page. Its title says what has happened. Then what to buy or move, and what comes next.
 
 mod headline;
 
 use super::charts::Plot;
 use super::license_changes::POOL;
-use super::setup;
+use super::{Headline, setup};
 use crate::App;
 use crate::act::Entered;
-use crate::view::{Shell, Viewer, counted, frame, server_failed};
+use crate::view::{Badge, Shell, Tone, Viewer, clustered, counted, frame, server_failed};
 use askama::Template;
 use axum::Extension;
 use axum::extract::State as Of;
@@ -15,7 +15,7 @@ use axum::response::Response;
 use headline::{Shortage, headline};
 use license::{Action, AlertKind, LicenseId, Millis, Place, State};
 use reports::demand::{self, Denied};
-use reports::{Advice, Ending, Forecast, Holding, Scope, denials, links};
+use reports::{Advice, Beside, Ending, Forecast, Holding, Scope, denials, links};
 use std::cmp::Reverse;
 use std::sync::Arc;
 use web::cell::{Cell, coverage, link, linked, prose};
@@ -51,10 +51,23 @@ pub async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -
     if setup::is_fresh(&state) && viewer.may(Action::ManageCluster, Place::Server, &state) {
         return setup::steps(&app, &viewer, Entered::default()).await;
     }
-    blocking(move || page(&state, &viewer)).await.unwrap_or_else(|error| server_failed(&error))
+    let trouble = cluster_trouble(&app, &viewer).await;
+    blocking(move || page(&state, &viewer, trouble)).await.unwrap_or_else(|error| server_failed(&error))
 }
 
-fn page(state: &State, viewer: &Viewer) -> Response {
+/// The verdict on a cluster that is not normal, for a user who may see it.
+async fn cluster_trouble(app: &App, viewer: &Viewer) -> Option<(Badge, Cell)> {
+    let is_trouble = |badge: Badge| matches!(badge.0, Tone::Warn | Tone::Bad);
+    // Every page of a retired node says so already.
+    if viewer.retired || !viewer.cluster.is_some_and(is_trouble) {
+        return None;
+    }
+    let Headline { badge, sentence } = Headline::of(&app.context.service.advised_status().await);
+    let page = if clustered(&app.state()) { "/high-availability" } else { "/administration" };
+    is_trouble(badge).then(|| (badge, prose(&sentence).and(link("See what to do", page))))
+}
+
+fn page(state: &State, viewer: &Viewer, trouble: Option<(Badge, Cell)>) -> Response {
     let scope = viewer.scope(state);
     let place = href("", [("va", viewer.asked().filter("va"))]);
     let advice = Advice::all(&scope);
@@ -67,6 +80,7 @@ fn page(state: &State, viewer: &Viewer) -> Response {
     });
     used.truncate(SHOWN);
     let mut shell = frame(state, viewer, "/", "Overview");
+    shell.body.banner = trouble;
     shell.crumb = crumb(&scope);
     (shell.heading, shell.lead) = headline(&scope, &shortage, &denied, shell.now);
     shell.verbs.extend((kinds > 0).then(|| Verb::link("Order list", format!("/reports/order-list{place}"))));
@@ -153,7 +167,7 @@ fn to_buy(scope: &Scope<'_>, viewer: &Viewer, all: &[Advice<'_>]) -> Table {
             advice.sum(|one| one.holding.pool.in_use),
             Cell::from(advice.to_buy).class(if advice.to_buy > 0 { "short" } else { "" }),
             Cell::from(advice.to_renew).class(if advice.expired > 0 { "short" } else { "" }),
-            advice.sentence()
+            advice.sentence_beside(Beside::OrderAndUsage)
         ];
         Row::new(
             cells,

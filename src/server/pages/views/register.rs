@@ -1,6 +1,6 @@
 //! Register a product: a token with everything that the product needs, and the wait for its first contact.
 
-use super::{files, inventory};
+use super::{files, tokens};
 use crate::App;
 use crate::act::{Answer, Posted};
 use crate::view::{Viewer, frame};
@@ -35,7 +35,7 @@ pub fn form(state: &State, viewer: &Viewer) -> Fields {
                 .select(files::places(state, viewer))
                 .value(query(&viewer.uri, "va"))
                 .required(),
-            inventory::no_expiry_field(),
+            tokens::no_expiry_field(),
         ],
     )
 }
@@ -46,15 +46,15 @@ async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Re
         Ok(id) => waiting(&state, &viewer, TokenId(id), None),
         Err(_) => frame(&state, &viewer, HREF, TITLE)
             .form(form(&state, &viewer).says(
-                "This creates a token and shows the command that registers a product. For more options, open the \
-                 virtual account in Inventory.",
+                "This creates a token and shows the command that registers a product. For more options, create \
+                 the token on the Tokens page.",
             ))
             .page(),
     }
 }
 
 async fn create(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Answer {
-    let made = inventory::make_token(&app, &viewer, form.text("place").parse().unwrap_or_default(), &form).await?;
+    let made = tokens::make_token(&app, &viewer, form.text("place").parse().unwrap_or_default(), &form).await?;
     Ok(created(&app.state(), &viewer, made))
 }
 
@@ -62,7 +62,7 @@ async fn create(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Answe
 pub fn created(state: &State, viewer: &Viewer, made: CreateTokenReply) -> Response {
     let says = format!(
         "{} It {}. The variable for its connection string is {}.",
-        inventory::KEEP_SECRET,
+        tokens::KEEP_SECRET,
         made.limits,
         made.variable
     );

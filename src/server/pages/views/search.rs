@@ -22,10 +22,11 @@ const SHOWN: usize = 10;
 
 /// Things to do: the title, other words for it, its page, and who may.
 const COMMANDS: &[(&str, &str, &str, Action)] = &[
-    ("Create a token", "new registration", "/register", Action::ManageTokens),
+    ("Create a token", "new registration connection string", "/tokens#form-new-token", Action::ManageTokens),
     ("Transfer licenses", "move", "/licenses", Action::ManageLicenses),
     ("Create a virtual account", "new", "/inventory#name", Action::ManageVirtualAccounts),
-    ("Request an account", "new create approve", "/accounts/requests", Action::ManageAccounts),
+    ("Connect with an invitation", "add new create request vendor account", "/connect", Action::ManageAccounts),
+    ("Approve an account", "request", "/accounts/requests", Action::ManageAccounts),
     ("Synchronize now", "central", "/synchronization", Action::Synchronize),
     (
         "Synchronize with files",
@@ -39,14 +40,14 @@ const COMMANDS: &[(&str, &str, &str, Action)] = &[
         "/licenses",
         Action::ManageInstances,
     ),
-    ("Create a group", "new groups users hosts subnets", "/groups", Action::ManageInstances),
+    ("Create a group", "new groups users hosts subnets", "/groups#name", Action::ManageInstances),
     ("Create a user", "new person role", "/users#name", Action::ManageUsers),
     ("Change password", "sessions sign out", "/password", Action::Look),
     ("Set up two-factor authentication", "totp 2fa", "/two-factor", Action::Look),
     ("Switch over", "switchover failover", "/high-availability/switchover", Action::ManageCluster),
     ("Run a failover drill", "rehearsal test", "/high-availability/drill", Action::ManageCluster),
     ("Add a standby", "pairing deploy witness", "/setup/standby", Action::ManageCluster),
-    ("Create a backup", "save verify", "/backups", Action::ManageCluster),
+    ("Create a backup", "save verify", "/backups#create", Action::ManageCluster),
     ("Replace server keys", "rotate", "/security/keys", Action::ManageCluster),
     ("Import a certificate", "tls browser", "/security/browser-certificate", Action::ManageSettings),
     (
@@ -172,7 +173,8 @@ pub async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -
         settings.map(|one| (link(one.title, format!("/settings#{}", one.key)), prose(one.description))).collect(),
     );
     let commands = COMMANDS.iter().filter(|(title, more, path, action)| {
-        is_about(&[title, more]) && viewer.may_somewhere(*action) && Access::of(&state, &viewer, path) == Access::Open
+        let page = path.split(['#', '?']).next().unwrap_or(path);
+        is_about(&[title, more]) && viewer.may_somewhere(*action) && Access::of(&state, &viewer, page) == Access::Open
     });
     add("Command", "", 0, commands.map(|(title, _, path, _)| (link(*title, path), Cell::default())).collect());
     let reports =

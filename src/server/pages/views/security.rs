@@ -50,7 +50,6 @@ struct SecurityPage {
     rotation: Option<Rotation>,
     identities: usize,
     shortest: u64,
-    form: Option<Fields>,
 }
 
 /// The next host common name: the one in the request to central, or before that request, the one in the settings.
@@ -70,14 +69,13 @@ async fn page_of(
     let shown = Certificates::show(&app.context.service, viewer.look(ShowCertificatesRequest::default())).await;
     let certificate = shown.unwrap_or_default();
     let audit = Audit::verify(&app.context.service, viewer.look(VerifyAuditRequest {})).await.ok();
-    let mut shell = frame(&state, viewer, HREF, "Security").entered(entered);
     let name = field("name", "New host common name")
         .required()
         .about("host-common-name")
-        .hint("The name or address in the products’ URL. It takes effect with the next synchronization of an account.");
-    let form = viewer
-        .may(Action::ManageSettings, Place::Server, &state)
-        .then(|| shell.filled(Fields::new("", HREF, "Save", [name])));
+        .hint("The name or address in the products’ URL.");
+    let may_rename = warning.is_none() && viewer.may(Action::ManageSettings, Place::Server, &state);
+    let form = may_rename.then(|| Fields::new("Change host common name", HREF, "Save", [name]));
+    let shell = frame(&state, viewer, HREF, "Security").entered(entered).form(form);
     shell.around(|shell| SecurityPage {
         shell,
         pending: pending(&certificate),
@@ -91,7 +89,6 @@ async fn page_of(
         audit,
         audit_kept: with_gaps(&audit_retention(), audit_gap(&state, Millis(0)).into_iter().collect()),
         shortest: state.settings().min_password_bytes,
-        form,
     })
 }
 

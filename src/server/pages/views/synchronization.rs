@@ -51,6 +51,11 @@ fn import_form() -> Fields {
         .says("Choose the response file from central. You see all changes before they are made.")
 }
 
+/// Opens the form again, for another file.
+fn refused_import(error: AdminError) -> Entered {
+    Entered::refused(Form::from_iter([("file".to_owned(), String::new())]), error)
+}
+
 const COLUMNS: [&str; 6] =
     ["Name", "Satellite Name", "Last Synchronization", "Synchronization Due", "Schedule", "Alerts"];
 
@@ -69,7 +74,7 @@ fn values(row: &Synchronization) -> Vec<Cell> {
     ]
 }
 
-async fn page_of(app: &App, viewer: &Viewer, error: Option<AdminError>) -> Answer {
+async fn page_of(app: &App, viewer: &Viewer, entered: Entered) -> Answer {
     let state = app.state();
     let asked = viewer.look(ListSynchronizationsRequest::default());
     let accounts = Sync::list(&app.context.service, asked).await?.accounts.into_iter();
@@ -92,13 +97,12 @@ async fn page_of(app: &App, viewer: &Viewer, error: Option<AdminError>) -> Answe
     } else {
         format!("Central: {central}").into()
     };
-    let shell =
-        frame(&state, viewer, HREF, "Synchronization").lead(lead).entered(Entered { error, ..Entered::default() });
+    let shell = frame(&state, viewer, HREF, "Synchronization").lead(lead).entered(entered);
     Ok(shell.table(table).form(viewer.may_somewhere(Action::Synchronize).then(import_form)).page())
 }
 
 async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Answer {
-    page_of(&app, &viewer, None).await
+    page_of(&app, &viewer, Entered::default()).await
 }
 
 const EVERY: [(&str, &str); 4] = [("off", "Off"), ("daily", "Daily"), ("weekly", "Weekly"), ("monthly", "Monthly")];
@@ -138,8 +142,13 @@ async fn account_page(app: &App, viewer: &Viewer, id: u64, entered: Entered) -> 
     ]);
     Ok(shell
         .form(
-            Fields::new("Schedule", format!("{HREF}/{id}/schedule"), "Save schedule", schedule_fields(&state, id))
-                .editing(),
+            Fields::new(
+                "Change schedule",
+                format!("{HREF}/{id}/schedule"),
+                "Save schedule",
+                schedule_fields(&state, id),
+            )
+            .editing(),
         )
         .form(import_form())
         .page())
@@ -152,7 +161,7 @@ async fn account(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>, Pa
 async fn now(Of(app): Of<Arc<App>>, Path(id): Path<u64>, Posted { viewer, form }: Posted) -> Answer {
     match Sync::now(&app.context.service, viewer.request(&form, named(id))).await {
         Ok(_) => Ok(Done::Synchronized.at(HREF)),
-        Err(error) => page_of(&app, &viewer, Some(error)).await,
+        Err(error) => page_of(&app, &viewer, Entered::refused(Form::default(), error)).await,
     }
 }
 
@@ -230,7 +239,7 @@ async fn import(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>, upl
                 },
             ))
         }
-        Err(error) => page_of(&app, &viewer, Some(error)).await,
+        Err(error) => page_of(&app, &viewer, refused_import(error)).await,
     }
 }
 
@@ -263,6 +272,6 @@ async fn take(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>, uploa
     };
     match taken.await {
         Ok(_) => Ok(Done::Imported.at(HREF)),
-        Err(error) => page_of(&app, &viewer, Some(error)).await,
+        Err(error) => page_of(&app, &viewer, refused_import(error)).await,
     }
 }

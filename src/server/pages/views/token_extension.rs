@@ -1,6 +1,6 @@
 //! Extends a registration token.
 
-use super::inventory::{check_token, no_expiry_field};
+use super::tokens::{HREF, check_token, no_expiry_field, origin};
 use crate::App;
 use crate::act::{Answer, Done, Entered, Posted, or_back};
 use crate::view::{Viewer, frame};
@@ -19,7 +19,7 @@ pub fn routes() -> Router<Arc<App>> {
 
 fn page_of(app: &App, viewer: &Viewer, (va, id): (u64, u64), entered: Entered) -> Answer {
     let state = app.state();
-    let back = format!("/inventory/{va}");
+    let back = origin(viewer, va);
     let token = or_back(check_token(&state, viewer, va, id), &back)?;
     let fields = [
         field("days", "Valid for").number(1, MAX_TOKEN_DAYS, "days from now").about("expires_days"),
@@ -27,7 +27,7 @@ fn page_of(app: &App, viewer: &Viewer, (va, id): (u64, u64), entered: Entered) -
         field("uses", "Maximum uses").number(0, MAX_TOKEN_USES, "").about("max_uses").hint("Enter 0 for no limit."),
     ];
     let form = Fields::new("", "", "Extend", fields).says("Empty fields keep their current values.").cancel(&back);
-    let shell = frame(&state, viewer, "/inventory", "Extend token").entered(entered);
+    let shell = frame(&state, viewer, HREF, "Extend token").entered(entered);
     Ok(shell.lead(format!("{} {}.", token.name(), token.limits())).form(form).page())
 }
 
@@ -48,7 +48,7 @@ async fn extend(Of(app): Of<Arc<App>>, Path((va, id)): Path<(u64, u64)>, Posted 
         TokenLimits::extend(&app.context.service, viewer.request(&form, request)).await
     };
     match extended.await {
-        Ok(_) => Ok(Done::TokenExtended.at(&format!("/inventory/{va}"))),
+        Ok(_) => Ok(Done::TokenExtended.at(&origin(&viewer, va))),
         Err(error) => page_of(&app, &viewer, (va, id), Entered::refused(form, error)),
     }
 }

@@ -117,12 +117,9 @@ async fn page_of(app: &App, viewer: &Viewer, made: Option<(String, String)>, ent
     ));
     let shell = frame(&state, viewer, HREF, "Users")
         .entered(entered)
-        .verbs([Verb::link("New user", "#name"), Verb::link("SSO and LDAP login", "/settings#directory-roles")]);
-    shell
-        .part(made.map(|(name, password)| new_password(&name, password)))
-        .table(table)
         .form(Fields::new("New user", HREF, "Create user", fields))
-        .page()
+        .verbs([Verb::link("SSO and LDAP login", "/settings#directory-roles")]);
+    shell.part(made.map(|(name, password)| new_password(&name, password))).table(table).page()
 }
 
 async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Response {
@@ -193,7 +190,7 @@ async fn user_page(app: &App, viewer: &Viewer, name: &str, made: Option<String>,
         .table(Table::small(&["From", "Since", "Last used"].map(column), sessions).empty("None."));
     Ok(shell
         .form((other && local).then(|| {
-            Fields::new("Role", path, "Save role", role_fields(&state, user.role, own_places(&row))).editing()
+            Fields::new("Change role", path, "Save role", role_fields(&state, user.role, own_places(&row))).editing()
         }))
         .page())
 }

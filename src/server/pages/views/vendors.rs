@@ -1,5 +1,6 @@
 //! The vendors whose licenses this server distributes.
 
+use super::accounts::connect_button;
 use crate::App;
 use crate::act::{Answer, Confirm, Done, Entered, Posted, finish};
 use crate::view::{Viewer, frame};
@@ -99,8 +100,9 @@ async fn list(app: &App, viewer: &Viewer, entered: Entered) -> Answer {
     let table = Table::small(COLUMNS, all(app, viewer).await?.into_iter().map(row)).empty("No vendors yet.");
     let name = field("name", "Name").hint("Leave empty to use the name in the vendor string.");
     let fields = [string_field().required(), name, offline_field()].into_iter().chain(sharing_field(&state, false));
-    let form = Fields::new("New vendor", HREF, "Add vendor", fields);
-    Ok(frame(&state, viewer, HREF, "Accounts").entered(entered).table(table).form(may_change.then_some(form)).page())
+    let form = Fields::new("Add a vendor without an invitation", HREF, "Add vendor", fields).folded(true);
+    let shell = frame(&state, viewer, HREF, "Vendors").entered(entered).verbs(connect_button(&state, viewer));
+    Ok(shell.table(table).form(may_change.then_some(form)).page())
 }
 
 async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Answer {

@@ -8,11 +8,28 @@ use web::view::counted;
 /// How many virtual accounts a sentence gives figures for.
 const NAMED: usize = 3;
 
+/// The figures that stand next to a sentence, and that it therefore leaves out.
+#[derive(Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Beside {
+    Nothing,
+    /// The quantities to buy and to renew.
+    Order,
+    /// These, and the quantities that are purchased and in use.
+    OrderAndUsage,
+}
+
 impl Advice<'_> {
     /// As in "Buy 2: products need 5, with 3 purchased."
     #[must_use]
     pub fn sentence(&self) -> String {
-        let mut reason = self.reason(self.evidence());
+        self.sentence_beside(Beside::Nothing)
+    }
+
+    /// The sentence for a row of a table.
+    #[must_use]
+    pub fn sentence_beside(&self, beside: Beside) -> String {
+        let mut reason = self.reason(self.evidence(), beside);
         if let (1.., Some(short), Some(source)) = (self.movable(), self.here.first(), self.spare.first()) {
             reason += &format!("; {} lacks {}", short.holding.va.name, short.missing());
             reason += &format!(
@@ -26,7 +43,7 @@ impl Advice<'_> {
             let requests = counted(requests, "request", "requests");
             reason += &format!("; the rule \"{rule}\" has denied or delayed {requests} in the last week");
         }
-        format!("{}: {reason}.", self.action())
+        format!("{}: {reason}.", self.action(beside))
     }
 
     /// A rule can name users, so the vendor learns only that there is one. It learns no virtual accounts.
@@ -40,17 +57,23 @@ impl Advice<'_> {
             [only] if self.is_floating() => format!("products {}", self.days_of_need(only)),
             _ => self.present_need(),
         };
-        advice.reason = format!("{}: {}{rules}.", self.action(), self.reason(evidence));
+        advice.reason = format!("{}: {}{rules}.", self.action(Beside::Nothing), self.reason(evidence, Beside::Nothing));
         // A longer text would fail the synchronization.
         advice.reason.truncate(advice.reason.floor_char_boundary(MAX_MESSAGE));
         advice
     }
 
-    fn action(&self) -> String {
-        let buy = if self.is_lower_bound() { "buy at least" } else { "buy" };
-        let steps = [(buy, self.to_buy), ("transfer", self.movable()), ("renew", self.to_renew)].into_iter();
-        let steps =
-            Vec::from_iter(steps.filter(|(_, count)| *count > 0).map(|(verb, count)| format!("{verb} {count}")));
+    fn action(&self, beside: Beside) -> String {
+        let buy = match (beside, self.is_lower_bound()) {
+            (Beside::Nothing, true) => format!("buy at least {}", self.to_buy),
+            (Beside::Nothing, false) => format!("buy {}", self.to_buy),
+            (_, true) => "buy at least this many".to_owned(),
+            (_, false) => "buy more".to_owned(),
+        };
+        let renew = if beside == Beside::Nothing { format!("renew {}", self.to_renew) } else { "renew".to_owned() };
+        let transfer = format!("transfer {}", self.movable());
+        let steps = [(buy, self.to_buy), (transfer, self.movable()), (renew, self.to_renew)].into_iter();
+        let steps = Vec::from_iter(steps.filter(|(_, count)| *count > 0).map(|(step, _)| step));
         match steps.join(" and ").split_at_checked(1) {
             Some((first, rest)) => first.to_uppercase() + rest,
             None if self.is_undecided() && self.rule.is_some() => "Too early to tell, but check the rules".into(),
@@ -140,17 +163,32 @@ impl Advice<'_> {
         Some(format!("a term expired after {}, and {stop}", last_day.last_day()))
     }
 
-    fn reason(&self, evidence: String) -> String {
+    /// The evidence, compared with the purchases. `None` if the figures beside it and the other facts say it all.
+    fn comparison(&self, evidence: String, beside: Beside) -> Option<String> {
+        let purchased = self.purchased();
+        if beside == Beside::OrderAndUsage {
+            let in_use = self.sum(|one| one.holding.pool.in_use);
+            if self.is_floating() || self.required() != in_use {
+                return Some(evidence);
+            }
+            let is_explained = self.expiry.is_some() || self.to_renew > self.expired && in_use <= purchased;
+            let usage = if in_use > purchased { "usage exceeds the purchases" } else { "the total covers the usage" };
+            return (!is_explained).then(|| usage.to_owned());
+        }
+        let lapsed = self.sum(|one| one.holding.pool.held()) - purchased;
+        Some(match purchased {
+            _ if self.expiry.is_none() => format!("{evidence}, with {purchased} purchased"),
+            0 => format!("{evidence}, with {lapsed} expired"),
+            _ => format!("{evidence}, with {purchased} purchased and {lapsed} expired"),
+        })
+    }
+
+    fn reason(&self, evidence: String, beside: Beside) -> String {
         let mut facts = Vec::from_iter(self.expiry_text());
         // Without advice, the denials are the news.
         let (first, last) = if self.is_undecided() { (self.denials(), None) } else { (None, self.denials()) };
         facts.extend(first);
-        let lapsed = self.sum(|one| one.holding.pool.held()) - self.purchased();
-        facts.push(match self.purchased() {
-            purchased if self.expiry.is_none() => format!("{evidence}, with {purchased} purchased"),
-            0 => format!("{evidence}, with {lapsed} expired"),
-            purchased => format!("{evidence}, with {purchased} purchased and {lapsed} expired"),
-        });
+        facts.extend(self.comparison(evidence, beside));
         let is_expiring = self.to_renew > self.expired;
         let has_single_days = last.is_some() && self.missing() == 0;
         let has_substitutes =

@@ -47,19 +47,19 @@ impl Shortage {
 
     fn heading(&self) -> String {
         let missing = counted(self.missing, "license", "licenses");
-        match self.types {
-            _ if self.expired > 0 => format!("Renew {}", counted(self.expired, "expired license", "expired licenses")),
-            0 | 1 => format!("Shortage of {missing}"),
-            types => format!("Shortage of {missing} across {types} license types"),
+        match (self.ends.first(), self.types) {
+            (Some(end), _) if self.ends.len() == 1 => format!("A subscription expired on {}", end.last_day()),
+            (Some(end), _) => format!("Subscriptions expired, the first on {}", end.last_day()),
+            (None, 0 | 1) => format!("Shortage of {missing}"),
+            (None, types) => format!("Shortage of {missing} across {types} license types"),
         }
     }
 
-    /// The dates that explain the heading. Empty if only the advice says that licenses are missing.
+    /// What to do, and the dates that explain the heading. Empty if only the advice says that licenses are missing.
     fn sentences(&self, now: Millis) -> Vec<Cell> {
         let mut sentences = Vec::new();
-        if let Some(end) = self.ends.first() {
-            let term = if self.ends.len() > 1 { "The first term" } else { "The term" };
-            sentences.push(format!("{term} expired after {}.", end.last_day()).into());
+        if !self.ends.is_empty() {
+            sentences.push(format!("Renew {}.", counted(self.expired, "license", "licenses")).into());
             let stop = self.stop.map(|stop| deadline("Products stop on", stop, now));
             sentences.push(stop.unwrap_or_else(|| "The grace period is over.".into()));
         }
@@ -96,7 +96,8 @@ pub fn headline(scope: &Scope<'_>, shortage: &Shortage, denied: &Denied<'_>, now
     let expired_proof =
         scope.state.alerts().find(|alert| alert.key.kind == AlertKind::ProofExpired && is_shown(alert.account));
     if let Some(alert) = expired_proof {
-        return ("Synchronize to keep your licenses".into(), Cell::from(&alert.message).class("dot bad").and(denials));
+        let lead = Cell::from("Synchronize to keep your licenses.").class("dot bad").and(&alert.message).and(denials);
+        return ("The vendor's proof has expired".into(), lead);
     }
     if denied.count > 0 {
         let heading = format!("{} denied", counted(denied.count, "license was", "licenses were"));
