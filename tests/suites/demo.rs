@@ -117,6 +117,29 @@ fn runs_the_printed_commands(lab: &Lab) {
     let output = Command::new("sh").args(["-ec", &commands.join("\n")]).output().unwrap();
     assert!(output.status.success(), "{output:?}");
     assert!(String::from_utf8_lossy(&output.stdout).contains("Active node:"), "{output:?}");
+    registers_on_first_use_and_explains_a_clone(commands[0]);
+}
+
+fn registers_on_first_use_and_explains_a_clone(export: &str) {
+    let agent = |arguments: &str| {
+        let script = format!(r#"{export}; cd "$WORK"; "$0" agent {arguments} 2>&1"#);
+        let output = Command::new("sh").args(["-c", &script, testkit::program()]).output().unwrap();
+        (output.status.code().unwrap(), String::from_utf8(output.stdout).unwrap())
+    };
+    let (code, error) =
+        agent(r#"request --dir first --license ESSENTIAL=1 --connection "licraft://x${LICRAFT_CONNECTION#*//}""#);
+    assert!(code == 1 && error.contains("token-unknown"), "{error}");
+    for _ in 0..2 {
+        assert_eq!(agent("run --dir first --license ESSENTIAL=1 -- echo licensed"), (0, "licensed\n".into()));
+    }
+    assert_eq!(agent("deregister --dir first").0, 0);
+    let (code, status) = agent("request --dir first --license ESSENTIAL=1");
+    assert!(code == 0 && status.contains("Local Account:") && status.contains("ESSENTIAL"), "{status}");
+
+    // The printed commands have registered this serial number.
+    let (code, error) = agent("register --dir clone --sn 1");
+    assert!(code == 1 && error.contains("/etc/machine-id") && error.contains("--sn"), "{error}");
+    assert_eq!(agent("register --dir clone --sn 2").0, 0);
 }
 
 #[test]

@@ -6,8 +6,10 @@ mod privacy;
 mod seats;
 mod watch;
 
+use super::first_use::FirstUse;
+use super::identity::this_host;
 use super::program::{self, Caller, Exit, LOOK, Leftovers, Links, NO_SEAT, Program, Role, say};
-use super::{CliError, Connection, open, runtime, setup, this_host};
+use super::{CliError, Connection, open, runtime, setup};
 use agent::{ConnectionString, token_mark};
 use anyhow::Context;
 use client::{Agent, AgentError, Client, DeviceMember, LicenseCount, Product};
@@ -27,7 +29,7 @@ const OUTAGE_PATIENCE: Duration = Duration::from_millis(500);
 #[derive(clap::Args, Debug)]
 #[group(skip)]
 #[command(
-    after_help = "Examples:\n  licraft agent run --dir /var/lib/product\n  LICRAFT_CONNECTION=licraft+job://TOKEN@10.0.0.12/sha256:HEX licraft agent run --license SOLVER=1 --wait -- ./solve"
+    after_help = "Examples:\n  LICRAFT_CONNECTION=CONNECTION licraft agent run --license SOLVER=1 --wait -- ./solve\n  licraft agent run --dir /var/lib/product"
 )]
 pub(super) struct Args {
     #[command(flatten)]
@@ -42,23 +44,25 @@ pub(super) struct Args {
     #[arg(long, value_enum, value_name = "ACTION", default_value_t, requires = "command")]
     on_lost: OnLost,
     /// Token from `licraft token create --ephemeral`. With it and without --dir, the command runs as a job.
-    #[arg(long, env = "LICRAFT_TOKEN", hide_env_values = true)]
+    #[arg(long, env = "LICRAFT_TOKEN", hide_env_values = true, help_heading = "Advanced")]
     token: Option<String>,
     /// Name of the job for administrators. Default: the name of this machine.
     #[arg(long, requires = "command")]
     name: Option<String>,
     /// Run the command even after the term and its grace period, if the license's policy allows overage.
-    #[arg(long, requires = "command")]
+    #[arg(long, requires = "command", help_heading = "Advanced")]
     no_enforce: bool,
     /// Do not send the login name. LICRAFT_PRIVATE=user does the same.
-    #[arg(long)]
+    #[arg(long, help_heading = "Advanced")]
     no_login_name: bool,
     /// Do not send the name of this machine. LICRAFT_PRIVATE=host does the same.
-    #[arg(long)]
+    #[arg(long, help_heading = "Advanced")]
     no_host_name: bool,
     /// Release the seats when the command exits, even if it leaves processes such as ssh-agent behind.
-    #[arg(long, requires = "command")]
+    #[arg(long, requires = "command", help_heading = "Advanced")]
     release_on_exit: bool,
+    #[arg(skip)]
+    first_use: Option<FirstUse>,
     /// The program and its arguments.
     #[arg(last = true, requires = "licenses")]
     pub command: Vec<OsString>,
@@ -95,6 +99,9 @@ pub(super) fn run(mut args: Args) -> Result<ExitCode, CliError> {
             .exec();
         return Ok(args.did_not_start(&error).into());
     }
+    if args.token.is_none() && args.heir()?.is_none() {
+        args.first_use = FirstUse::find(&mut args.connection)?;
+    }
     let links = match program::split().context("starting the processes of the job, which need /proc")? {
         Role::Keeper(links) => links,
         Role::Finished(code) => return Ok(code),
@@ -113,8 +120,11 @@ impl Args {
             return Ok(heir);
         }
         if self.token.is_none() {
-            let agent = open(&self.connection, None)
-                .map_err(|error| if error.code == "untrusted" { error } else { error.hint(JOB) })?;
+            let agent = match &self.first_use {
+                Some(first_use) => first_use.open(&self.connection),
+                None => open(&self.connection, None),
+            };
+            let agent = agent.map_err(|error| if error.code == "untrusted" { error } else { error.hint(JOB) })?;
             // It could not renew the seats.
             let status = agent.status();
             let cause = status.storage_failure.clone().unwrap_or_else(|| {

@@ -1,6 +1,6 @@
 //! `licraft agent simulate`: the load of many products.
 
-use super::{RootArgs, read_pem, root_pin};
+use super::connection::{RootArgs, read_pem, root_pin};
 use crate::cli::error::CliError;
 use crate::cli::output::{Format, Row, cell, print_json, print_one};
 use crate::simulate::{self, Load, Report, Work};

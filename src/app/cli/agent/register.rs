@@ -1,12 +1,30 @@
 //! `licraft agent register`, which restores the state directory if a new vendor root turns out to be wrong.
 
+use super::connection::{open_with, registered_with_another_root, root_change};
+use super::identity::SOFTWARE_VERSION;
 use super::server::Choice;
-use super::{
-    CliError, Connection, RegisterArgs, directory, open_with, registered_with_another_root, root_change, secret, setup,
-};
+use super::{CliError, Connection, Identity, directory, secret, setup};
 use crate::cli::console::errln;
 use agent::{root_mark, token_mark};
-use client::{Agent, AgentError, Setup};
+use client::{Agent, AgentError, DeviceMember, Setup};
+
+#[derive(clap::Args, Debug)]
+#[command(mut_arg("software_version", |arg| arg.default_value(SOFTWARE_VERSION).help("Version of the product's software")))]
+pub(super) struct RegisterArgs {
+    #[command(flatten)]
+    pub connection: Connection,
+    /// Registration token; `-` reads it from standard input, so that other users cannot see it.
+    #[arg(long, env = "LICRAFT_TOKEN", hide_env_values = true, help_heading = "Advanced")]
+    token: Option<String>,
+    #[command(flatten)]
+    identity: Identity,
+    /// Another device of this product, if the product itself is a cluster; may be repeated.
+    #[arg(long = "device", value_name = "PID:SN[=HOST]", help_heading = "Advanced")]
+    devices: Vec<DeviceMember>,
+    /// Register again with a new key, as a new instance that replaces the old one.
+    #[arg(long)]
+    force: bool,
+}
 
 pub(super) async fn register(mut args: RegisterArgs) -> Result<Agent, CliError> {
     let token = args.token.map(secret).transpose()?;

@@ -1,6 +1,7 @@
 //! Chooses the server and the token of a command, so that both belong to the same vendor.
 
-use super::{CliError, Connection, FOLDER, directory, root_pin, secret};
+use super::connection::root_pin;
+use super::{CliError, Connection, FOLDER, directory, secret};
 use crate::cli::console::errln;
 use agent::{AgentError, ConnectionString, token_mark};
 use client::environment::{Connections, vendor_mark};

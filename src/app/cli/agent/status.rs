@@ -16,7 +16,7 @@ pub(super) fn print_status(status: &Status, format: Format) {
         .with("productName", cell(status.product_name.as_str()))
         .with("registration", cell(status.registration.as_str()))
         .with("authorization", cell(status.authorization.as_str()))
-        .with("smartAccount", cell(status.smart_account.as_str()))
+        .with("localAccount", cell(status.smart_account.as_str()))
         .with("virtualAccount", cell(status.virtual_account.as_str()))
         .with("instanceName", cell(status.instance_name.as_str()))
         .with("transport", cell(status.transport.as_str()))

@@ -1,5 +1,6 @@
 //! Gets the seats of a job, and tells temporary failures from permanent ones.
 
+use super::super::first_use::FirstUse;
 use super::super::program::{LOOK, say};
 use super::super::{CliError, all_granted, directory};
 use super::Args;
@@ -133,7 +134,8 @@ impl Args {
         let begun = Instant::now();
         loop {
             let was_registered = agent.status().instance.is_some();
-            if let Some(token) = self.token.as_ref().filter(|_| !was_registered) {
+            let token = self.token.as_deref().or(self.first_use.as_ref().map(FirstUse::token));
+            if !was_registered && let Some(token) = token {
                 agent.client().plan_request(&self.wanted(agent.status()), limit.is_some());
                 agent.register(token).await?;
             }
@@ -199,7 +201,7 @@ fn cannot_wait(why: &str, is_expired: bool) -> CliError {
     }
     error
         .because(format!("it needs more than it could ever have, or the queue is full. {why}"))
-        .hint("ask for fewer, or ask an administrator (`licraft seat rules`, `licraft seat queue`)")
+        .hint("ask for fewer, or ask an administrator (`licraft rules list`, `licraft seat queue`)")
 }
 
 async fn tell_places(agent: &Agent) -> Infallible {
