@@ -1,4 +1,4 @@
-//! The commands of `licraft seat` for allocation rules.
+//! The commands of `licraft rules` for single allocation rules.
 
 use super::Context;
 use super::console::errln;
@@ -16,32 +16,32 @@ pub enum Verb {
     /// Allow a user, group or label to use a license. Once a license has an allow rule, requests that match no allow
     /// rule are denied.
     #[command(
-        after_help = "Examples:\n  licraft seat allow SOLVER --group design\n  licraft seat allow SOLVER ann --remove"
+        after_help = "Examples:\n  licraft rules allow SOLVER --group design\n  licraft rules allow SOLVER ann --remove"
     )]
     Allow(Rule),
     /// Deny a license to a user, group or label, even if an allow rule matches.
-    #[command(after_help = "Examples:\n  licraft seat deny SOLVER --group interns")]
+    #[command(after_help = "Examples:\n  licraft rules deny SOLVER --group interns")]
     Deny(Rule),
     /// Reserve seats for a label, user or group. For a virtual account, use `licraft license transfer`.
     #[command(
-        after_help = "Examples:\n  licraft seat reserve 'Operator Console' support 5\n  licraft seat reserve SOLVER --group design 4"
+        after_help = "Examples:\n  licraft rules reserve 'Operator Console' support 5\n  licraft rules reserve SOLVER --group design 4"
     )]
     Reserve(CountedRule),
     /// Limit the total that a user, group or label can hold. The user * stands for each user who has no other cap.
     #[command(after_help = "Examples:
-  licraft seat cap 'Operator Console' ann 2
-  licraft seat cap 'Operator Console' ann --remove
-  licraft seat cap SOLVER --group interns 3")]
+  licraft rules cap 'Operator Console' ann 2
+  licraft rules cap 'Operator Console' ann --remove
+  licraft rules cap SOLVER --group interns 3")]
     Cap(CountedRule),
     /// Deny products that would bypass a rule because they send no user or host name.
-    #[command(after_help = "Examples:\n  licraft seat deny-unidentified '*'")]
+    #[command(after_help = "Examples:\n  licraft rules deny-unidentified '*'")]
     DenyUnidentified(Pool),
     /// Allow a user, group or label to borrow a license. Once a license has such a rule, nobody else can borrow it.
-    #[command(after_help = "Examples:\n  licraft seat allow-borrow SOLVER --group field")]
+    #[command(after_help = "Examples:\n  licraft rules allow-borrow SOLVER --group field")]
     AllowBorrow(Rule),
     /// Deny borrowing to everyone, or to a user, group or label.
     #[command(
-        after_help = "Examples:\n  licraft seat deny-borrow SOLVER\n  licraft seat deny-borrow '*' --group interns"
+        after_help = "Examples:\n  licraft rules deny-borrow SOLVER\n  licraft rules deny-borrow '*' --group interns"
     )]
     DenyBorrow {
         #[command(flatten)]
@@ -51,11 +51,11 @@ pub enum Verb {
     },
     /// Limit for how long a license can be borrowed.
     #[command(
-        after_help = "Examples:\n  licraft seat max-borrow SOLVER 3d\n  licraft seat max-borrow SOLVER 14d --group field"
+        after_help = "Examples:\n  licraft rules max-borrow SOLVER 3d\n  licraft rules max-borrow SOLVER 14d --group field"
     )]
     MaxBorrow(TimedRule),
     /// Keep a number of seats from being borrowed.
-    #[command(after_help = "Examples:\n  licraft seat keep SOLVER 6")]
+    #[command(after_help = "Examples:\n  licraft rules keep SOLVER 6")]
     Keep {
         #[command(flatten)]
         pool: Pool,
@@ -64,13 +64,10 @@ pub enum Verb {
         count: Option<u64>,
     },
     /// Give a seat to a waiting product once its holder has reported being idle for this long.
-    #[command(after_help = "Examples:\n  licraft seat idle SOLVER 30m")]
+    #[command(after_help = "Examples:\n  licraft rules idle SOLVER 30m")]
     Idle(TimedRule),
-    /// List the allocation rules, when each last matched, and why a rule has no effect.
-    #[command(after_help = "Examples:\n  licraft seat rules")]
-    Rules(Place),
     /// Show whether a user on a host would get a license now, and which rule decides. Nothing is changed.
-    #[command(after_help = "Examples:\n  licraft seat explain SOLVER --user ann --host lab-7 --address 192.0.2.7")]
+    #[command(after_help = "Examples:\n  licraft rules explain SOLVER --user ann --host lab-7 --address 192.0.2.7")]
     Explain(Inquiry),
 }
 
@@ -159,7 +156,7 @@ pub struct Inquiry {
     #[arg(long, value_name = "N", default_value_t = 1)]
     count: u64,
     /// ID of the product's token, if the token sets the user or the group.
-    #[arg(long, value_name = "ID")]
+    #[arg(long, value_name = "ID", help_heading = "Advanced")]
     token_id: Option<u64>,
     /// The product borrows the licenses for this many days.
     #[arg(long, value_name = "DAYS")]
@@ -222,7 +219,6 @@ pub async fn run(verb: Verb, context: &Context) -> Result<(), CliError> {
         Verb::MaxBorrow(rule) => timed(SeatRuleKind::MaxBorrow, rule),
         Verb::Keep { pool, count } => pool.request(SeatRuleKind::Keep, count),
         Verb::Idle(rule) => timed(SeatRuleKind::IdleTimeout, rule),
-        Verb::Rules(place) => return list(place, context).await,
         Verb::Explain(inquiry) => return explain(inquiry, context).await,
     };
     set(request, context).await
@@ -287,7 +283,7 @@ pub(super) fn warning(rule: &SeatRule) -> Option<String> {
     ))
 }
 
-async fn list(place: Place, context: &Context) -> Result<(), CliError> {
+pub async fn list(place: Place, context: &Context) -> Result<(), CliError> {
     let VirtualAccountRef { account, virtual_account } = place.into();
     let request = ListSeatRulesRequest { account, virtual_account, ..Default::default() };
     let columns = ["account", "virtualAccount", "license", "kind", "name", "count", "inUse", "target"];

@@ -1,4 +1,4 @@
-//! `licraft instance answer`, and other commands that write a file for a product.
+//! `licraft instance respond`, and other commands that write a file for a product.
 
 use super::Context;
 use super::error::CliError;
@@ -13,6 +13,7 @@ pub struct Args {
     /// The file that the product has written.
     file: PathBuf,
     /// New file for the response. Default: the same name with .answer.json.
+    #[arg(value_name = "RESPONSE")]
     answer: Option<PathBuf>,
     #[command(flatten, next_help_heading = "For the first usage report of a product")]
     place: Place,

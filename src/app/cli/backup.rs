@@ -271,7 +271,7 @@ async fn restore(args: RestoreArgs, context: &Context) -> Result<ExitCode, CliEr
     put(&said_of_lag(&manifest));
     put("Next:\n\
          1. Stop all nodes of the original server.\n\
-         2. To form a cluster, run `licraft ha generate-keys`.\n   \
+         2. To form a cluster, run `licraft ha invite`.\n   \
          Empty nodes with `[cluster]` in their configuration files join automatically.\n\
          3. Run `licraft sync now`. Central refuses this copy until the vendor runs the command in the error.\n   \
          After that, central refuses the original.\n");

@@ -29,10 +29,10 @@ pub struct Args {
 
 #[derive(Subcommand, Debug)]
 enum Verb {
-    /// Show the current certificates and the pending one.
+    /// Show the certificates for products and for browsers.
     #[command(after_help = "Examples:\n  licraft cert show\n  licraft cert show -o json | jq -r .authorities > ca.pem")]
     Show,
-    /// Set the host common name, which products use in their URL. It takes effect with the next synchronization.
+    /// Set the host common name, which products use in their URL.
     #[command(after_help = "Examples:
   licraft cert set-common-name licenses.example.com
   licraft cert set-common-name 10.0.0.12 --yes")]
@@ -122,7 +122,7 @@ async fn show(context: &Context) -> Result<ExitCode, CliError> {
 /// Prints each certificate under a title that says who gets it.
 fn describe(reply: &ServerCertificates) {
     let signer = match reply.signed_by() {
-        CertificateSigner::Central => "the vendor's central",
+        CertificateSigner::Central => "the cluster CA and by the vendor's central",
         _ => "the cluster CA",
     };
     let expires = reply.expires.as_ref().and_then(proto::millis);
@@ -135,7 +135,7 @@ fn describe(reply: &ServerCertificates) {
     if let Some(next) = &reply.pending {
         put("\nThis certificate is pending:\n");
         print_one(Format::Table, &Row::of(next, &[]));
-        put(pending(reply));
+        put("Until the upgrade is finished, it needs a synchronization: `licraft sync now`.\n");
     }
     match &reply.browsers {
         Some(imported) => {
@@ -200,18 +200,6 @@ async fn rotate_keys(yes: &Yes, context: &Context) -> Result<ExitCode, CliError>
     Ok(ExitCode::SUCCESS)
 }
 
-fn pending(reply: &ServerCertificates) -> &'static str {
-    match reply.signed_by() {
-        CertificateSigner::Central => {
-            "Central signs the pending certificate with the next synchronization: `licraft sync now`.\n"
-        }
-        _ => {
-            "Central signs a certificate with the first synchronization: `licraft sync now`. Until then, products get \
-             one from the cluster CA.\n"
-        }
-    }
-}
-
 async fn set_common_name(name: String, yes: &Yes, context: &Context) -> Result<ExitCode, CliError> {
     let reply = ask(context, &name).await?;
     let key = "host-common-name".to_owned();
@@ -225,14 +213,7 @@ async fn set_common_name(name: String, yes: &Yes, context: &Context) -> Result<E
         yes.confirm("Change the host common name?")?;
     }
     let asked = SetSettingRequest { key, value: name.clone(), force: false };
-    let when = match reply.signed_by() {
-        CertificateSigner::Central => "It takes effect with the next synchronization: `licraft sync now`.",
-        _ => {
-            "The certificate from the cluster CA already contains it. Central's certificate will contain it after the \
-             first synchronization."
-        }
-    };
-    let done = format!("The host common name is {name}. {when}");
+    let done = format!("The host common name is {name}.");
     context.change(&done, asked, SettingsClient::set).await?;
     Ok(ExitCode::SUCCESS)
 }

@@ -34,16 +34,16 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 pub struct Connect {
     /// Node to connect to: unix:PATH or https://HOST[:PORT]. Several nodes, separated by commas, are tried in this
     /// order.
-    #[arg(long, env = "LICRAFT_ENDPOINT", global = true, value_name = "ENDPOINT", help_heading = "Connection")]
+    #[arg(long, env = "LICRAFT_ENDPOINT", global = true, value_name = "ENDPOINT", help_heading = "Advanced")]
     endpoint: Option<String>,
     /// The node's admin socket; short for --endpoint unix:PATH.
-    #[arg(long, global = true, value_name = "PATH", conflicts_with = "endpoint", help_heading = "Connection")]
+    #[arg(long, global = true, value_name = "PATH", conflicts_with = "endpoint", help_heading = "Advanced")]
     socket: Option<PathBuf>,
     /// Certificate and key (PEM) of the admin identity, for https.
-    #[arg(long, env = "LICRAFT_IDENTITY", global = true, value_name = "FILE", help_heading = "Connection")]
+    #[arg(long, env = "LICRAFT_IDENTITY", global = true, value_name = "FILE", help_heading = "Advanced")]
     identity: Option<PathBuf>,
     /// The cluster's CA certificate (PEM), for https.
-    #[arg(long, env = "LICRAFT_CLUSTER_CA", global = true, value_name = "FILE", help_heading = "Connection")]
+    #[arg(long, env = "LICRAFT_CLUSTER_CA", global = true, value_name = "FILE", help_heading = "Advanced")]
     cluster_ca: Option<PathBuf>,
 }
 
@@ -181,6 +181,11 @@ impl Connect {
 }
 
 impl Client {
+    /// For the hosting code of central, which repeats its calls itself.
+    pub fn into_channel(self) -> Channel {
+        self.channel
+    }
+
     /// Whether this node is active. The error says why it does not answer.
     async fn probe(&self) -> Result<bool, String> {
         let mut cluster = ClusterClient::new(self.channel.clone());

@@ -15,13 +15,13 @@ pub struct Args {
     #[arg(long, value_name = "DIR")]
     dir: Option<PathBuf>,
     /// First port to use; the other ports follow it.
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1024..=65000))]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1024..=65000), help_heading = "Advanced")]
     port_base: Option<u16>,
     /// Run without user input: kill the active node, check that nothing was lost, and exit.
-    #[arg(long)]
+    #[arg(long, help_heading = "Advanced")]
     non_interactive: bool,
     /// Start a new demo without history: one customer, one virtual account and four products.
-    #[arg(long)]
+    #[arg(long, help_heading = "Advanced")]
     bare: bool,
 }
 

@@ -13,10 +13,10 @@ use std::process::ExitCode;
 /// How many members of each kind a table shows.
 const SHOWN: usize = 5;
 
-/// Manage groups of users, hosts and subnets for the allocation rules of `licraft seat`.
+/// Manage groups of users, hosts and subnets for allocation rules.
 #[derive(clap::Args, Debug)]
 #[command(
-    after_help = "Examples:\n  licraft group add design --user ann,bob --host 'cad-*'\n  licraft seat allow SOLVER --group design"
+    after_help = "Examples:\n  licraft group add design --user ann,bob --host 'cad-*'\n  licraft rules allow SOLVER --group design"
 )]
 pub struct Args {
     #[command(subcommand)]
@@ -34,7 +34,7 @@ enum Verb {
         search: Search,
     },
     /// Add members to a group, and create it if it does not exist.
-    #[command(visible_alias = "create", after_help = "Examples:\n  licraft group add berlin --subnet 192.0.2.0/24")]
+    #[command(alias = "create", after_help = "Examples:\n  licraft group add berlin --subnet 192.0.2.0/24")]
     Add(Members),
     /// Replace the members of a group, and create it if it does not exist.
     #[command(after_help = "Examples:\n  licraft group set design --external --user @design.txt")]

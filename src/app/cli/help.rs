@@ -1,25 +1,19 @@
 //! The layout of `--help`: commands grouped by task, and only the options that apply to a command.
 
+mod layout;
+mod old_names;
+
 use clap::Command;
+pub use old_names::{REPLACED, hide_replaced};
 
-/// Every visible top-level command, by task.
-const GROUPS: [(&str, &str); 9] = [
-    ("Get started", "demo, init, status"),
-    ("Manage licenses", "license, seat, group, rules, report, conversion"),
-    ("Connect products", "token, instance, agent"),
-    ("Manage accounts", "vendor, account, virtual-account, sync"),
-    ("Operate a cluster", "ha, node, backup, settings, cert, clock"),
-    ("Monitor", "alert, notification, event, check, health, doctor"),
-    ("Control access", "user, api-client, admin-identity, audit, privacy"),
-    ("Sell licenses", "central"),
-    ("Other", "completion, version, help"),
-];
+/// Longer lines of help are hard to read.
+pub const MAX_WIDTH: usize = 100;
 
-/// Commands that never connect to a node, with their subcommands. `central host` is the one exception.
+/// Commands that never connect to a node, with their subcommands. Only hosting at central does.
 const WITHOUT_NODE: [&str; 9] =
     ["demo", "node", "agent", "central", "completion", "version", "man", "backup verify", "rules import-flexnet"];
 /// Commands with only one output format.
-const WITHOUT_FORMAT: [&str; 6] = ["demo", "node", "check", "completion", "man", "central serve"];
+const WITHOUT_FORMAT: [&str; 7] = ["demo", "node", "check", "completion", "man", "central serve", "central start"];
 /// Commands that share the options of the agent, but write no request file.
 const WITHOUT_REQUEST_FILE: [&str; 5] = ["agent status", "agent seats", "agent run", "agent import", "agent measure"];
 /// Agent commands that send nothing to a server.
@@ -29,13 +23,15 @@ const WITHOUT_LICENSES: [&str; 4] = ["agent seats", "agent deregister", "agent m
 
 /// Prepares `root` for printing the help of any command.
 pub fn for_terminal(root: Command) -> Command {
-    let style = *root.get_styles().get_header();
-    let groups: String = GROUPS.iter().map(|(task, commands)| format!("  {task:<19}{commands}\n")).collect();
-    hide_unused_options(root.help_template(format!(
-        "{{about}}\n\n{{usage-heading}} {{usage}}\n\n{style}Commands:{style:#}\n{groups}\n\
-         `licraft COMMAND --help` describes a command and its options, such as\n\
-         --output json for scripts and --endpoint for a remote node.{{after-help}}"
-    )))
+    group_below("", hide_unused_options(root))
+}
+
+fn group_below(path: &str, command: Command) -> Command {
+    let command = command.mut_subcommands(|subcommand| {
+        let path = format!("{path} {}", subcommand.get_name());
+        group_below(path.trim_start(), subcommand)
+    });
+    layout::group_subcommands(path, command)
 }
 
 /// Hides the shared options where they have no effect. The parser still accepts them, because scripts pass them.
@@ -56,7 +52,10 @@ fn hide_below(parent: &str, command: Command) -> Command {
 fn applies(option: &str, path: &str) -> bool {
     let is_in = |commands: &[&str]| commands.iter().any(|command| path.starts_with(&format!("{command} ")));
     match option {
-        "endpoint" | "socket" | "identity" | "cluster_ca" => !is_in(&WITHOUT_NODE) || is_in(&["central host"]),
+        "endpoint" | "identity" | "cluster_ca" => {
+            !is_in(&WITHOUT_NODE) || is_in(&["central host", "central hosting set"])
+        }
+        "socket" => !is_in(&WITHOUT_NODE) || is_in(&["central host"]),
         "output" => !is_in(&WITHOUT_FORMAT),
         "to_file" => !is_in(&WITHOUT_REQUEST_FILE),
         "connection_string" | "url" | "ca" | "proxy" | "timeout" => !is_in(&LOCAL_AGENT),

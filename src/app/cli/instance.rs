@@ -54,11 +54,12 @@ enum Verb {
         /// For example a city, a room and a rack. An empty string removes the location.
         location: String,
     },
-    /// Create the response to the request file of an offline product.
+    /// Create the response to the request file or usage report of an offline product.
     #[command(
-        after_help = "Examples:\n  licraft instance answer request.json\n  licraft instance answer request.json answer.json"
+        alias = "answer",
+        after_help = "Examples:\n  licraft instance respond request.json\n  licraft instance respond request.json response.json"
     )]
-    Answer(super::answer_file::Args),
+    Respond(super::answer_file::Args),
     /// Remove a product instance and free its licenses.
     ///
     /// Licenses with a limit are held back until the product learns of the removal or its last authorization expires.
@@ -109,7 +110,7 @@ impl From<Named> for InstanceRef {
 
 pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
     match args.verb {
-        Verb::Answer(args) => super::answer_file::run(args, context).await?,
+        Verb::Respond(args) => super::answer_file::run(args, context).await?,
         Verb::List(args) => list(args, context).await?,
         Verb::Show(named) => {
             let instance = context.call(InstanceRef::from(named), InstancesClient::show).await?;

@@ -3,7 +3,7 @@
 use super::Context;
 use super::console::errln;
 use super::error::CliError;
-use super::output::{Format, Row, cell, print_compact_list, print_json, print_list};
+use super::output::{Format, Row, cell, print_json, print_list};
 use super::place::{Place, Search};
 use clap::Subcommand;
 use proto::admin::{
@@ -78,7 +78,7 @@ enum Verb {
         #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
         quantity: u64,
         /// Transfer the terms that start on this date, such as next year's. Default: the current terms.
-        #[arg(long, value_name = "DATE")]
+        #[arg(long, value_name = "DATE", help_heading = "Advanced")]
         term_start: Option<String>,
         /// Only show which terms would move, and the balances.
         #[arg(long)]
@@ -87,19 +87,15 @@ enum Verb {
     /// List denied and queued requests: who, since when, and why.
     #[command(after_help = "Examples:\n  licraft license demand --license SOLVER")]
     Demand(super::seat::Filter),
-    /// Set an overage limit that is stricter than the vendor's. Products keep their current licenses.
-    #[command(after_help = "Examples:\n  licraft license overage SOLVER refuse\n  licraft license overage SOLVER 10%")]
-    Overage {
-        #[command(flatten)]
-        named: Named,
-        /// `refuse`, a percentage of the purchased quantity, or `vendor` to remove your limit.
-        limit: String,
-    },
+    Overage(Overage),
     /// Add labels to a license, or remove them. Use labels to find licenses.
-    #[command(after_help = "Examples:
-  licraft license tag 'UC Manager Enhanced' --add voice --add 'cost center 7'
-  licraft license tag 'UC Manager Enhanced' --remove voice")]
-    Tag(TagArgs),
+    #[command(
+        alias = "tag",
+        after_help = "Examples:
+  licraft license label 'UC Manager Enhanced' --add voice --add 'cost center 7'
+  licraft license label 'UC Manager Enhanced' --remove voice"
+    )]
+    Label(LabelArgs),
 }
 
 #[derive(clap::Args, Debug)]
@@ -119,7 +115,7 @@ impl From<Named> for LicenseRef {
 
 #[derive(clap::Args, Debug)]
 #[command(group = clap::ArgGroup::new("what").required(true).multiple(true).args(["add", "remove"]))]
-struct TagArgs {
+struct LabelArgs {
     #[command(flatten)]
     named: Named,
     /// Label to add; may be repeated.
@@ -128,6 +124,25 @@ struct TagArgs {
     /// Label to remove; may be repeated.
     #[arg(long, value_name = "LABEL")]
     remove: Vec<String>,
+}
+
+/// Set an overage limit that is stricter than the vendor's. Products keep their current licenses.
+#[derive(clap::Args, Debug)]
+#[command(after_help = "Examples:\n  licraft rules overage SOLVER refuse\n  licraft rules overage SOLVER 10%")]
+pub struct Overage {
+    #[command(flatten)]
+    named: Named,
+    /// `refuse`, a percentage of the purchased quantity, or `vendor` to remove your limit.
+    limit: String,
+}
+
+impl Overage {
+    pub async fn run(self, context: &Context) -> Result<(), CliError> {
+        let LicenseRef { account, license } = self.named.into();
+        let done = format!("The overage limit of {license} was saved. Products keep what they already have.");
+        let request = LimitOverageRequest { account, license, limit: self.limit };
+        context.change(&done, request, AllocationClient::limit_overage).await
+    }
 }
 
 const COLUMNS: &[&str] = &[
@@ -152,8 +167,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
             let VirtualAccountRef { account, virtual_account } = place.into();
             let asked = ListLicensesRequest { account, virtual_account, search, labels, ..Default::default() };
             let reply = context.call(asked, LicensesClient::list).await?;
-            let rows = rows(&reply.licenses, context.format);
-            print_compact_list(context.format, "licenses", &rows, &optional_columns(&reply.licenses));
+            print_list(context.format, "licenses", &rows(&reply.licenses, context.format));
         }
         Verb::Show { license, place } => {
             let place = VirtualAccountRef::from(place);
@@ -219,13 +233,8 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
             let columns = ["tag", "account", "virtualAccount", "instance", "user", "count", "since", "reason", "rule"];
             context.list("unmet demand", &reply.demands, &columns);
         }
-        Verb::Overage { named, limit } => {
-            let LicenseRef { account, license } = named.into();
-            let done = format!("The overage limit of {license} was saved. Products keep what they already have.");
-            let request = LimitOverageRequest { account, license, limit };
-            context.change(&done, request, AllocationClient::limit_overage).await?;
-        }
-        Verb::Tag(TagArgs { named, add, remove }) => {
+        Verb::Overage(overage) => overage.run(context).await?,
+        Verb::Label(LabelArgs { named, add, remove }) => {
             let LicenseRef { account, license } = named.into();
             let mut done = format!("The labels of {license} were saved.");
             if !remove.is_empty() {
@@ -264,26 +273,6 @@ fn rows(licenses: &[License], format: Format) -> Vec<Row> {
         Format::Table | Format::Json => Row::of(license, &[COLUMNS, &["tag"]].concat()),
     };
     licenses.iter().map(row).collect()
-}
-
-/// The columns that a narrow terminal may hide, the least useful first. What tells rows apart always stays, and so does
-/// unmet demand.
-fn optional_columns(licenses: &[License]) -> Vec<&'static str> {
-    let has_substitution = licenses.iter().any(|license| license.substitution != 0);
-    let columns = [
-        ("labels", true),
-        ("billing", true),
-        ("substitution", !has_substitution),
-        ("waiting", licenses.iter().all(|license| license.waiting == 0)),
-        ("unmet", licenses.iter().all(|license| license.unmet == 0)),
-        ("account", licenses.iter().all(|license| license.account == licenses[0].account)),
-        ("virtualAccount", licenses.iter().all(|license| license.virtual_account == licenses[0].virtual_account)),
-        ("tag", true),
-        // The balance shows a shortage too, and includes the substitution.
-        ("status", true),
-        ("substitution", has_substitution),
-    ];
-    columns.into_iter().filter_map(|(key, is_optional)| is_optional.then_some(key)).collect()
 }
 
 async fn transfer(asked: TransferLicenseRequest, context: &Context) -> Result<(), CliError> {

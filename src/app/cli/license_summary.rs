@@ -49,7 +49,7 @@ pub fn print(summary: &LicenseSummary, pools: &[License], context: &Context) {
         );
     }
     if !summary.rules.is_empty() {
-        heading("Rules", summary.rules.len(), summary.rules_total, "seat rules");
+        heading("Rules", summary.rules.len(), summary.rules_total, "rules list");
         super::allocation::print_rules(&summary.rules, context);
         context.say(&format!("Reserved and not in use: {}.", pools.iter().map(|pool| pool.reserved).sum::<u64>()));
     }

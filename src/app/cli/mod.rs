@@ -18,6 +18,7 @@ mod client;
 mod clock;
 mod completion;
 mod conformance;
+mod connect;
 pub(crate) mod console;
 mod conversion;
 mod demo;
@@ -73,12 +74,11 @@ use tonic::Streaming;
 
 /// On-premises license manager.
 #[derive(Parser, Debug)]
-#[command(name = "licraft", version, arg_required_else_help = true, max_term_width = 100)]
+#[command(name = "licraft", version, arg_required_else_help = true, max_term_width = help::MAX_WIDTH)]
 #[command(after_help = "Exit codes: 0 success, 1 failure, 2 usage error, 3 prevented by cluster state.
 
 Examples:
-  licraft demo
-  licraft license list")]
+  licraft connect INVITATION")]
 struct Cli {
     /// Output format.
     #[arg(short, long, value_enum, default_value_t, global = true, value_name = "FORMAT")]
@@ -93,6 +93,7 @@ struct Cli {
 enum Command {
     Demo(demo::Args),
     Init(init::Args),
+    Connect(connect::Args),
     Node(node::Args),
     Ha(ha::Args),
     /// Show the status of the cluster. Short for `licraft ha status`.
@@ -100,7 +101,7 @@ enum Command {
     Status,
     Vendor(vendor::Args),
     Account(account::Args),
-    #[command(visible_alias = "va")]
+    #[command(alias = "va")]
     VirtualAccount(virtual_account::Args),
     Token(token::Args),
     License(license::Args),
@@ -109,14 +110,14 @@ enum Command {
     Group(group::Args),
     Rules(rule_file::Args),
     Report(report::Args),
-    #[command(visible_alias = "convert")]
+    #[command(alias = "convert")]
     Conversion(conversion::Args),
     Sync(sync::Args),
     Event(event::Args),
     Alert(alert::Args),
     Settings(settings::Args),
-    #[command(visible_alias = "notification")]
-    Notice(notice::Args),
+    #[command(alias = "notice")]
+    Notification(notice::Args),
     Cert(cert::Args),
     User(user::Args),
     ApiClient(api_client::Args),
@@ -216,7 +217,14 @@ impl Context {
 #[doc(hidden)]
 #[must_use]
 pub fn definition() -> clap::Command {
-    Cli::command()
+    help::hide_replaced(Cli::command())
+}
+
+/// Each hidden command with the one that replaces it, for the reference in `docs/`.
+#[doc(hidden)]
+#[must_use]
+pub fn replaced_commands() -> &'static [(&'static str, &'static str)] {
+    help::REPLACED
 }
 
 /// Runs the command line `args`, which starts with the name of the program. Returns the exit code.
@@ -233,7 +241,7 @@ pub fn run(args: impl IntoIterator<Item = OsString>) -> ExitCode {
 }
 
 fn parse(args: &[OsString]) -> Result<Cli, clap::Error> {
-    let parser = || client::prefer_socket(Cli::command(), args);
+    let parser = || client::prefer_socket(definition(), args);
     let matches = parser().try_get_matches_from(args).or_else(|error| match error.kind() {
         // Laying out the help visits every command, so it is only done on demand.
         ErrorKind::DisplayHelp | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
@@ -257,6 +265,7 @@ fn dispatch(cli: Cli) -> Result<ExitCode, CliError> {
         Command::Version(_) => return version::run(context.format),
         Command::Man(args) => return completion::write_man(&args),
         Command::Init(args) => Box::pin(init::run(args, &context)),
+        Command::Connect(args) => Box::pin(connect::run(args, &context)),
         Command::Ha(args) => Box::pin(ha::run(args, &context)),
         Command::Status => Box::pin(ha::status::run(&context)),
         Command::Vendor(args) => Box::pin(vendor::run(args, &context)),
@@ -273,7 +282,7 @@ fn dispatch(cli: Cli) -> Result<ExitCode, CliError> {
         Command::Sync(args) => Box::pin(sync::run(args, &context)),
         Command::Event(args) => Box::pin(event::run(args, &context)),
         Command::Alert(args) => Box::pin(alert::run(args, &context)),
-        Command::Notice(args) => Box::pin(notice::run(args, &context)),
+        Command::Notification(args) => Box::pin(notice::run(args, &context)),
         Command::Settings(args) => Box::pin(settings::run(args, &context)),
         Command::Doctor(args) => Box::pin(doctor::run(args, &context)),
         Command::Check(_) => Box::pin(async { Ok(check::run(&context).await) }),
@@ -294,10 +303,8 @@ fn dispatch(cli: Cli) -> Result<ExitCode, CliError> {
 
 #[cfg(test)]
 mod tests {
-    use clap::CommandFactory;
-
     #[test]
     fn the_definition_of_the_commands_is_valid() {
-        super::Cli::command().debug_assert();
+        super::definition().debug_assert();
     }
 }

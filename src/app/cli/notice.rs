@@ -1,4 +1,4 @@
-//! `licraft notice`.
+//! `licraft notification`.
 
 use super::error::CliError;
 use super::{Context, files};
@@ -66,10 +66,10 @@ struct Set {
     #[arg(long, value_name = "FILE")]
     secret_file: Option<PathBuf>,
     /// Client certificate for syslog, as PEM or PKCS#12.
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = "Advanced")]
     certificate: Option<PathBuf>,
     /// Private key of the client certificate, if it is in a separate file.
-    #[arg(long, value_name = "FILE", requires = "certificate")]
+    #[arg(long, value_name = "FILE", requires = "certificate", help_heading = "Advanced")]
     key: Option<PathBuf>,
     /// Only alerts with at least this severity.
     #[arg(long, value_parser = super::alert::severity())]

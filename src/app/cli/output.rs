@@ -1,9 +1,8 @@
 //! Prints rows as a table, as JSON or as plain text. All three use the same definition of a row.
 
 pub use super::console::put;
-use super::fit;
+use super::fit::{self, Column};
 use clap::ValueEnum;
-use comfy_table::{CellAlignment, ColumnConstraint, Table};
 use prost::{Message, Name};
 use proto::to_json;
 use serde::ser::{Serialize, SerializeMap, Serializer};
@@ -122,9 +121,14 @@ pub fn readable_times(text: &str) -> String {
 pub fn cell_text(key: &str, value: &Value) -> String {
     // These can hold a name that looks like a time, such as that of set-aside data.
     const VERBATIM: [&str; 5] = ["name", "reference", "value", "message", "why"];
+    // These can hold a policy, whose stored text has an old word for overage.
+    const POLICIES: [&str; 6] = ["rules", "what", "becomes", "before", "after", "detail"];
     static IS_TERMINAL: LazyLock<bool> = LazyLock::new(|| std::io::stdout().is_terminal());
     let text = text(value, "-");
-    if *IS_TERMINAL && !VERBATIM.contains(&key) { readable_times(&text) } else { text }
+    if !*IS_TERMINAL || VERBATIM.contains(&key) {
+        return text;
+    }
+    readable_times(&if POLICIES.contains(&key) { web::words::rules(&text) } else { text })
 }
 
 /// Prints a list. The table format reports an empty list, with the word `things`.
@@ -134,25 +138,6 @@ pub fn print_list(format: Format, things: &str, rows: &[Row]) {
         Format::Plain => put(&rows.iter().map(|r| r.plain() + "\n").collect::<String>()),
         Format::Table if rows.is_empty() => put(&format!("No {things}.\n")),
         Format::Table => put(&format!("{}\n", layout(&with_vendor(rows), fit::terminal_width()))),
-    }
-}
-
-/// As [`print_list`], but a narrow terminal hides `optional` columns, in this order, until the table fits.
-pub fn print_compact_list(format: Format, things: &str, rows: &[Row], optional: &[&str]) {
-    let (Format::Table, Some(width)) = (format, fit::terminal_width()) else { return print_list(format, things, rows) };
-    let mut rows = with_vendor(rows).into_owned();
-    let mut hidden = Vec::new();
-    for key in optional {
-        if fit::full_width(&cells(&rows)) <= width {
-            break;
-        }
-        rows = rows.into_iter().map(|row| row.without(&[key])).collect();
-        hidden.push(heading(key).to_lowercase());
-    }
-    print_list(format, things, &rows);
-    if !hidden.is_empty() {
-        let note = format!("Hidden columns: {}. To see them, add `| less -S`.", hidden.join(", "));
-        put(&format!("\n{}\n", fit::wrap(&note, width)));
     }
 }
 
@@ -206,51 +191,26 @@ pub fn print_json(value: &impl Serialize) {
     put(&format!("{}\n", serde_json::to_string_pretty(value).unwrap_or_default()));
 }
 
-/// The headings, then the text of each row.
-fn cells(rows: &[Row]) -> Vec<Vec<String>> {
-    let headings = rows.first().map(|row| row.shown().map(|(key, _)| heading(key).to_uppercase()).collect());
-    let values = rows.iter().map(|row| row.shown().map(|(key, value)| cell_text(key, value)).collect());
-    headings.into_iter().chain(values).collect()
-}
-
-/// The rows for people. Without a terminal width nothing is wrapped, because scripts read one line per row.
+/// The rows for people. Without a terminal width nothing is left out, because scripts may read it.
 fn layout(rows: &[Row], width: Option<usize>) -> String {
-    let cells = cells(rows);
-    let Some(width) = width else { return table(rows, cells).to_string() };
-    if let Some(wrapped) = fit::wrap_columns(&cells, width) {
-        return table(rows, wrapped).trim_fmt();
-    }
-    let Some(groups) = fit::split_columns(&cells, width) else { return fit::records(&cells, width) };
-    let part = |columns: &Vec<usize>| {
-        let mut part = table(rows, cells.clone());
-        for column in part.column_iter_mut().filter(|column| !columns.contains(&column.index)) {
-            column.set_constraint(ColumnConstraint::Hidden);
-        }
-        part.trim_fmt()
-    };
-    groups.iter().map(part).collect::<Vec<_>>().join("\n\n")
-}
-
-/// Aligns `cells`: the headings, then the text of `rows`.
-fn table(rows: &[Row], cells: Vec<Vec<String>>) -> Table {
-    let mut table = Table::new();
-    table.load_style(comfy_table::presets::NOTHING);
-    let mut cells = cells.into_iter();
-    if let Some(headings) = cells.next() {
-        table.set_header(headings);
-    }
-    table.add_rows(cells);
-    let numeric = |i: usize| rows.iter().all(|r| r.shown().nth(i).is_some_and(|(_, v)| v.is_number()));
-    let columns = table.column_count();
-    for i in 0..columns {
-        if let Some(column) = table.column_mut(i) {
-            column.set_padding((0, fit::GAP));
-            if numeric(i) {
-                column.set_cell_alignment(CellAlignment::Right);
+    let mut columns = Vec::new();
+    for (number, row) in rows.iter().enumerate() {
+        for (index, (key, value)) in row.shown().enumerate() {
+            if index == columns.len() {
+                columns.push(Column {
+                    heading: heading(key),
+                    cells: vec![String::new(); rows.len()],
+                    is_numeric: true,
+                });
             }
+            columns[index].cells[number] = cell_text(key, value);
+            columns[index].is_numeric &= value.is_number();
         }
     }
-    table
+    match width {
+        Some(width) => fit::within(columns, width),
+        None => fit::whole(&columns),
+    }
 }
 
 /// `smartAccount` becomes `Smart Account`.

@@ -13,7 +13,7 @@ const COLUMNS: &[&str] = &["id", "name", "account", "virtualAccount", "status", 
 
 /// Print the reports of the web UI, and manage the usage reports of products (SL Using Policy).
 #[derive(clap::Args, Debug)]
-#[command(after_help = "Examples:\n  licraft report list\n  licraft report upload usage.json --account TEST")]
+#[command(after_help = "Examples:\n  licraft report list\n  licraft report show order-list")]
 pub struct Args {
     #[command(subcommand)]
     verb: Verb,
@@ -31,7 +31,6 @@ enum Verb {
         search: Search,
     },
     /// Upload the report file of a product.
-    #[command(after_help = "Examples:\n  licraft report upload usage.json --account TEST")]
     Upload(answer_file::Args),
     /// Download the acknowledgement of a report file, after a synchronization.
     #[command(after_help = "Examples:\n  licraft report download router-7 acknowledgement.json")]

@@ -44,10 +44,10 @@ pub struct Args {
     #[arg(long, value_name = "TIME", requires = "name", conflicts_with = "after")]
     at: Option<String>,
     /// For seat-history: only the finished holds after this cursor, oldest first. Start with 0.
-    #[arg(long, value_name = "CURSOR", requires = "name")]
+    #[arg(long, value_name = "CURSOR", requires = "name", help_heading = "Advanced")]
     after: Option<u64>,
     /// Print only the first rows, at most 10,000.
-    #[arg(long, value_name = "N", requires = "name")]
+    #[arg(long, value_name = "N", requires = "name", help_heading = "Advanced")]
     max_rows: Option<u64>,
     /// Print CSV, with the columns of the web UI's export.
     #[arg(long, requires = "name")]

@@ -2,6 +2,7 @@
 
 use super::console::errln;
 use super::error::CliError;
+use super::license::Overage;
 use super::output::{Format, Row, print_json, print_one, put};
 use super::place::Place;
 use super::terminal::Yes;
@@ -12,9 +13,12 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use web::view::counted;
 
-/// Keep all groups and allocation rules of an account in one file.
+/// Manage allocation rules, which decide who gets a license: one at a time, or all in a rule file.
 #[derive(clap::Args, Debug)]
-#[command(after_help = "Examples:\n  licraft rules export > rules.toml\n  licraft rules apply rules.toml")]
+#[command(after_help = "Examples:
+  licraft rules allow SOLVER --group design
+  licraft rules export > rules.toml
+  licraft rules apply rules.toml")]
 pub struct Args {
     #[command(subcommand)]
     verb: Verb,
@@ -22,6 +26,12 @@ pub struct Args {
 
 #[derive(clap::Subcommand, Debug)]
 enum Verb {
+    /// List the allocation rules, when each last matched, and why a rule has no effect.
+    #[command(after_help = "Examples:\n  licraft rules list")]
+    List(Place),
+    #[command(flatten)]
+    Allocation(allocation::Verb),
+    Overage(Overage),
     /// Print the groups, rules and overage limits as a rule file.
     #[command(after_help = "Examples:\n  licraft rules export > rules.toml")]
     Export(Place),
@@ -71,6 +81,9 @@ impl Source {
 pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
     let diff = |request: RuleFileRequest| context.call(request, RulesClient::diff);
     match args.verb {
+        Verb::List(place) => allocation::list(place, context).await?,
+        Verb::Allocation(verb) => allocation::run(verb, context).await?,
+        Verb::Overage(overage) => overage.run(context).await?,
         Verb::Export(place) => {
             let VirtualAccountRef { account, virtual_account } = place.into();
             let file = context.call(ExportRulesRequest { account, virtual_account }, RulesClient::export).await?;

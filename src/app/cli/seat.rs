@@ -23,7 +23,7 @@ const COLUMNS: &[&str] = &[
     "instanceId",
 ];
 
-/// Manage floating seats, borrowed licenses, the queue, and allocation rules.
+/// Manage floating seats, borrowed licenses and the queue.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:\n  licraft seat list\n  licraft seat free desk-7 'Operator Console'")]
 pub struct Args {
@@ -65,6 +65,8 @@ enum Verb {
     },
     #[command(flatten)]
     Allocation(allocation::Verb),
+    /// List the allocation rules.
+    Rules(Place),
 }
 
 #[derive(clap::Args, Debug)]
@@ -113,6 +115,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
             let done = format!("{} was removed from the queue.", request.instance);
             context.change(&done, request, WaitersClient::cancel).await?;
         }
+        Verb::Rules(place) => allocation::list(place, context).await?,
         Verb::Allocation(verb) => allocation::run(verb, context).await?,
         Verb::Free { named, license, yes } => {
             let InstanceRef { account, instance } = named.into();

@@ -1,8 +1,7 @@
 //! Responds to a command line that runs no command: prints the help, or the error with a suggestion.
 
 use super::error::{CliError, USAGE, is_json};
-use super::{Cli, check, console};
-use clap::CommandFactory;
+use super::{check, console, definition};
 use clap::error::{ContextKind, ContextValue};
 use std::ffi::OsString;
 use std::process::ExitCode;
@@ -53,18 +52,18 @@ fn suggest(error: &mut clap::Error, words: &[&str]) {
 
 /// The subcommand that does what the unknown `verb` in `words` means.
 fn synonym(verb: &str, words: &[&str]) -> Option<&'static str> {
-    let root = Cli::command();
+    let root = definition();
     let before_verb = words.iter().take_while(|word| **word != verb);
     let parent = before_verb.fold(&root, |command, word| command.find_subcommand(word).unwrap_or(command));
     if parent.get_name() == root.get_name() && matches!(verb, "ls" | "list") {
         return Some("license list");
     }
     let (_, candidates) = SYNONYMS.iter().find(|(verbs, _)| verbs.contains(&verb))?;
-    candidates.iter().copied().find(|name| parent.find_subcommand(name).is_some())
+    candidates.iter().copied().find(|name| parent.get_subcommands().any(|known| known.get_name() == *name))
 }
 
 /// Whether a command line with an error is for `licraft check`.
 fn is_check(args: &[OsString]) -> bool {
-    let read = Cli::command().ignore_errors(true).try_get_matches_from(args);
+    let read = definition().ignore_errors(true).try_get_matches_from(args);
     read.is_ok_and(|read| read.subcommand_name() == Some("check"))
 }

@@ -15,8 +15,8 @@ use std::process::ExitCode;
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
   licraft virtual-account list
-  licraft va create Lab --account TEST
-  licraft va rename Lab Laboratory --account TEST")]
+  licraft virtual-account create Lab --account TEST
+  licraft virtual-account rename Lab Laboratory --account TEST")]
 pub struct Args {
     #[command(subcommand)]
     verb: Verb,
@@ -25,7 +25,7 @@ pub struct Args {
 #[derive(Subcommand, Debug)]
 enum Verb {
     /// List virtual accounts.
-    #[command(after_help = "Examples:\n  licraft va list --account TEST")]
+    #[command(after_help = "Examples:\n  licraft virtual-account list --account TEST")]
     List {
         #[command(flatten)]
         of: Of,
@@ -33,7 +33,7 @@ enum Verb {
         search: Search,
     },
     /// Create a virtual account.
-    #[command(after_help = "Examples:\n  licraft va create Lab --account TEST")]
+    #[command(after_help = "Examples:\n  licraft virtual-account create Lab --account TEST")]
     Create {
         /// Name of the virtual account.
         name: String,
@@ -41,7 +41,7 @@ enum Verb {
         of: Of,
     },
     /// Rename a virtual account.
-    #[command(after_help = "Examples:\n  licraft va rename Lab Laboratory --account TEST")]
+    #[command(after_help = "Examples:\n  licraft virtual-account rename Lab Laboratory --account TEST")]
     Rename {
         /// Current name, or id:ID.
         name: String,
@@ -51,7 +51,7 @@ enum Verb {
         of: Of,
     },
     /// Delete an empty virtual account.
-    #[command(after_help = "Examples:\n  licraft va delete Lab --account TEST --yes")]
+    #[command(after_help = "Examples:\n  licraft virtual-account delete Lab --account TEST --yes")]
     Delete {
         /// Name, or id:ID.
         name: String,

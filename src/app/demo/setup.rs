@@ -109,11 +109,12 @@ async fn nodes(scene: &mut Scene, start: Start) -> Result<()> {
     }
     done("primary-node initialised: sealing key, cluster CA, first administrator");
     for node in &NODES[1..] {
-        let code = scene.on(primary, &["ha", "generate-keys"]).await?;
+        let code = scene.on(primary, &["ha", "invite"]).await?;
         let (code, join) = (text(&code, "code")?, text(&code, "joinAddress")?);
-        let verb = if node.witness { "provision-witness" } else { "provision-standby" };
         let socket = path(scene.plan.socket(node));
-        scene.program.run(&["--socket", &socket, "ha", verb, "--join", &join, "--code", &code, "--yes"]).await?;
+        let mut command = vec!["--socket", &socket, "ha", "join", &join, "--code", &code, "--yes"];
+        command.extend(node.witness.then_some("--witness"));
+        scene.program.run(&command).await?;
         done(&format!("{} joined with a one-time code", node.name));
     }
     let (socket, vip) = (path(scene.plan.socket(primary)), VIP.to_string());

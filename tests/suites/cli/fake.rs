@@ -125,8 +125,7 @@ impl ClusterControl for Cluster {
         if request.code == "AB-CD" {
             return Ok(());
         }
-        Err(AdminError::new(Kind::Denied, "the pairing code is wrong")
-            .hint("make another with `licraft ha generate-keys`"))
+        Err(AdminError::new(Kind::Denied, "the pairing code is wrong").hint("make another with `licraft ha invite`"))
     }
     async fn deploy(&self, request: Deploy, progress: Progress) -> Result<(), AdminError> {
         self.calls.lock().push(format!("deploy {:?} {:?} {}", request.vip, request.interface, request.dry_run));

@@ -89,7 +89,8 @@ Try: start it (`systemctl start licraft`, or `licraft node --config FILE`), or s
 fn completions_and_man_pages_are_generated() {
     for shell in ["bash", "zsh", "fish"] {
         let script = stdout(&licraft().args(["completion", shell]).assert().success());
-        assert!(script.contains("switchover"), "{shell}");
+        assert!(script.contains("switchover") && script.contains("invite"), "{shell}");
+        assert!(!script.contains("generate-keys") && !script.contains("over-use"), "{shell}");
     }
     let dir = tempfile::tempdir().unwrap();
     licraft().arg("man").arg(dir.path()).assert().success();

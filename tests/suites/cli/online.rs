@@ -41,8 +41,7 @@ fn init_generates_or_reads_a_password() {
     let chosen = ["--administrator", "ops", "--password-file", file.to_str().unwrap(), "--name", "node-a"];
     let run = node.run(&[&["init"][..], &chosen].concat()).success();
     assert_eq!(*node.cluster.calls.lock(), ["initialize node-a"]);
-    let says =
-        "Cluster is normal.\nWeb UI: https://192.168.1.5:8443\nAdministrator: ops\nNext: `licraft ha generate-keys`";
+    let says = "Cluster is normal.\nWeb UI: https://192.168.1.5:8443\nAdministrator: ops\nNext: `licraft ha invite`";
     assert!(stdout(&run).starts_with(says) && !stdout(&run).contains("secret words"), "{}", stdout(&run));
     assert!(node.ledger_state().user("ops").is_some_and(|u| !u.must_change));
 }
@@ -788,13 +787,15 @@ fn events_are_followed() {
 #[test]
 fn the_commands_for_the_cluster() {
     let node = Node::active();
-    let run = table(&node, &["ha", "generate-keys"]);
+    let run = table(&node, &["ha", "invite"]);
     assert!(run.contains("Pairing code for 2 nodes, valid for 30 minutes: AB-CD\n"), "{run}");
-    assert!(run.contains("LICRAFT_PAIRING_CODE=AB-CD licraft ha provision-standby --join 192.168.1.5:7441\n"), "{run}");
+    assert!(run.contains("LICRAFT_PAIRING_CODE=AB-CD licraft ha join 192.168.1.5:7441\n"), "{run}");
     let made = json(&node, &["ha", "generate-keys", "--nodes", "1"]);
     assert_eq!((&made["code"], &made["nodes"]), (&"AB-CD".into(), &1.into()));
     let run = table(&node, &["ha", "provision-witness", "--join", "192.168.1.5:7441", "--code", "AB-CD"]);
     assert!(run.contains("`licraft ha deploy --vip ADDRESS` on the node"), "{run}");
+    assert_eq!(run, table(&node, &["ha", "join", "192.168.1.5:7441", "--witness", "--code", "AB-CD"]));
+    assert!(run.contains("joined as witness"), "{run}");
     let named = ["ha", "provision-standby", "--join", "192.168.1.5:7441", "--code", "AB-CD", "--name", "node-b"];
     node.run(&named).success();
     let run = node.run(&["ha", "provision-standby", "--join", "192.168.1.5:7441", "--code", "X"]).code(1);

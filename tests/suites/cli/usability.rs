@@ -3,7 +3,6 @@
 use super::fake::Node;
 use super::{licraft, stderr, stdout};
 use licraft::calls::ClusterState;
-use std::collections::BTreeSet;
 use std::path::Path;
 
 fn output(line: &str) -> String {
@@ -14,15 +13,24 @@ fn output(line: &str) -> String {
 fn the_help_has_every_command_on_one_screen() {
     let help = output("--help");
     assert!(help.lines().count() <= 24 && help.lines().all(|line| line.len() <= 80), "{help}");
-    let groups = help.lines().skip_while(|line| *line != "Commands:").skip(1).take_while(|line| !line.is_empty());
-    let root = licraft::cli::definition();
-    let names = groups.flat_map(|line| line.rsplit("  ").next().unwrap().split(", "));
-    let listed: BTreeSet<_> =
-        names.map(|name| root.find_subcommand(name).map_or(name, clap::Command::get_name)).collect();
-    let visible = root.get_subcommands().filter(|command| !command.is_hide_set()).map(clap::Command::get_name);
-    assert_eq!(listed, visible.chain(["help"]).collect());
+    assert!(help.contains("\n  Get started        connect, ") && help.contains("\n  Advanced "), "{help}");
     assert_eq!(output("help"), help);
     licraft().assert().code(2).stderr_eq(help);
+}
+
+#[test]
+fn rare_commands_and_options_are_advanced_and_old_ones_are_hidden() {
+    for (command, normal, advanced) in [
+        ("ha", "\n  invite ", "\n  set-aside "),
+        ("rules", "\n  allow ", "\n  max-borrow "),
+        ("ha deploy", "--vip <", "--interface <"),
+        ("agent register", "--connection <", "--ca <"),
+    ] {
+        let help = output(&format!("{command} -h"));
+        let (first, rest) = help.split_once("\nAdvanced:").unwrap();
+        assert!(first.contains(normal) && rest.contains(advanced), "{help}");
+    }
+    assert!(!output("ha --help").contains("generate-keys") && !output("seat --help").contains("allow"));
 }
 
 #[test]
@@ -106,6 +114,8 @@ fn aliases_lead_to_their_commands() {
     assert_eq!(output("central customer list -h"), output("central account list -h"));
     assert_eq!(output("central legacy-license list -h"), output("central old-license list -h"));
     licraft::cli::definition().try_get_matches_from("licraft central catalog set A --overage 10%".split(' ')).unwrap();
+    assert_eq!(output("license tag -h"), output("license label -h"));
+    assert_eq!(output("instance answer -h"), output("instance respond -h"));
     let node = Node::active();
     assert_eq!(stdout(&node.run(&["status"]).success()), stdout(&node.run(&["ha", "status"])));
 }
@@ -143,33 +153,24 @@ fn on_a_terminal(node: &Node, command: &str, width: usize) -> String {
     let terminal = snapbox::cmd::Command::new("script").args(["-qec", &line, "/dev/null"]).env("SHELL", "/bin/sh");
     let terminal = terminal.env("BINARY", env!("CARGO_BIN_EXE_licraft")).env("SOCKET", node.socket());
     let text = stdout(&terminal.assert().success());
-    assert!(text.lines().all(|line| line.len() <= width), "{text}");
+    assert!(text.lines().all(|line| line.chars().count() <= width), "{text}");
     text
 }
 
 #[test]
-fn a_table_with_many_columns_continues_below() {
-    let node = Node::with_account();
-    node.run(&["token", "create"]).success();
-    let text = on_a_terminal(&node, "token list", 50);
-    assert!(text.lines().filter(|line| line.starts_with("ID ")).count() > 1, "{text}");
-    let piped = stdout(&node.run(&["token", "list"]));
-    let (times, words): (Vec<_>, Vec<_>) =
-        piped.split_whitespace().partition(|word| word.ends_with('Z') && word.contains(':'));
-    assert!(words.iter().all(|word| text.contains(word)), "{text}");
-    assert!(text.contains(&format!("{} UTC", times[0][..19].replace('T', " "))), "{text}");
-}
-
-#[test]
-fn tables_fit_a_terminal_and_keep_their_layout_in_a_pipe() {
+fn a_row_is_one_line_on_a_terminal_and_whole_in_a_pipe() {
     let node = Node::with_account();
     node.run(&["token", "create", "--description", &["word"; 40].join(" ")]).success();
-    assert_eq!(stdout(&node.run(&["token", "list"])).lines().count(), 2);
-    for (width, is_table) in [(180, true), (50, false)] {
+    let piped = stdout(&node.run(&["token", "list"]));
+    assert_eq!((piped.lines().count(), piped.matches("word").count()), (2, 40), "{piped}");
+    for width in [50, 80, 180] {
         let text = on_a_terminal(&node, "token list", width);
-        assert_eq!(text.matches("word").count(), 40, "{text}");
-        assert_eq!(text.lines().next().unwrap().contains("DESCRIPTION"), is_table, "{text}");
+        let lines = Vec::from_iter(text.lines());
+        assert!(lines.len() == 4 && lines[0].starts_with("ID ") && lines[3].contains("`| less -S`"), "{text}");
     }
+    let time = piped.split_whitespace().find(|word| word.ends_with('Z') && word.contains(':')).unwrap();
+    let wide = on_a_terminal(&node, "token list", 400);
+    assert!(wide.contains(&format!("{} UTC", time[..19].replace('T', " "))) && wide.lines().count() == 2, "{wide}");
 }
 
 #[test]
@@ -207,9 +208,9 @@ fn the_license_list_is_one_table_at_80_columns() {
     let headings: Vec<_> = text.lines().filter(|line| line.starts_with("LICENSE ")).collect();
     assert_eq!(headings.len(), 1, "{text}");
     assert!(["PURCHASED", "IN USE", "BALANCE"].iter().all(|heading| headings[0].contains(heading)), "{text}");
-    assert!(text.contains("Hidden columns: labels, billing"), "{text}");
+    assert!(text.trim_end().ends_with("To see all, add `| less -S`."), "{text}");
     for complete in [on_a_terminal(&node, "license list", 200), stdout(&node.run(&["license", "list"]))] {
-        assert!(complete.contains("LABELS") && !complete.contains("Hidden"), "{complete}");
+        assert!(complete.contains("LABELS") && !complete.contains("less -S"), "{complete}");
     }
 }
 

@@ -1,5 +1,6 @@
 //! What a running site answers, as facts: JSON and metrics.
 
+use super::commands::spellings;
 use serde_json::Value;
 use testkit::pins::{Facts, Site, assert_breaks, assert_grows};
 
@@ -37,20 +38,24 @@ pub fn names(of: &str, answer: &Value) -> Facts {
     facts
 }
 
-/// The names in all that the commands of a site have printed.
+/// The names in all that the commands of a site have printed, for each spelling of the command.
 pub fn printed(site: &Site) -> Facts {
     let root = licraft::cli::definition();
-    let of = |line: &str| {
+    let mut facts = Facts::new();
+    for (line, answer) in &site.printed {
         let mut command = &root;
-        let words = line.split(' ').map_while(|word| command.find_subcommand(word).inspect(|inner| command = inner));
-        words.map(clap::Command::get_name).collect::<Vec<_>>().join(" ")
-    };
-    site.printed.iter().flat_map(|(line, answer)| names(&of(line), answer)).collect()
+        let mut paths = vec![String::new()];
+        for inner in line.split(' ').map_while(|word| command.find_subcommand(word).inspect(|inner| command = inner)) {
+            paths = paths.iter().flat_map(|path| spellings(inner).map(move |name| format!("{path} {name}"))).collect();
+        }
+        facts.extend(paths.iter().flat_map(|path| names(path.trim_start(), answer)));
+    }
+    facts
 }
 
 /// A new command must be part of the story before it is released.
 pub fn assert_has_all_commands(site: &Site) {
-    const WITHOUT_JSON: [&str; 6] = ["central serve", "check", "completion", "demo", "man", "node"];
+    const WITHOUT_JSON: [&str; 7] = ["central serve", "central start", "check", "completion", "demo", "man", "node"];
     let root = licraft::cli::definition();
     let printed = printed(site);
     let mut pending = vec![(String::new(), &root)];

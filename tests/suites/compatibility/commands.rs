@@ -30,9 +30,11 @@ fn facts(mut root: Command) -> Facts {
     facts
 }
 
+/// Each name of a command or an option has all its facts, so that a released name can become an alias.
 fn describe(command: &Command, path: &str, inherited: &[&Arg], facts: &mut Facts) {
     facts.insert(path.to_owned());
-    facts.extend(command.get_all_aliases().map(|alias| format!("{path}: alias {alias}")));
+    let is_other = |name: &&str| path.rsplit(' ').next() != Some(name);
+    facts.extend(spellings(command).filter(is_other).map(|alias| format!("{path}: alias {alias}")));
     if command.is_subcommand_required_set() {
         facts.insert(format!("{path} needs a command"));
     }
@@ -40,23 +42,39 @@ fn describe(command: &Command, path: &str, inherited: &[&Arg], facts: &mut Facts
     facts.extend(always.iter().map(|missing| format!("{path} needs {missing}")));
     let own = |arg: &&Arg| arg.get_id() != "help" && !inherited.iter().any(|above| name(above) == name(arg));
     for arg in command.get_arguments().filter(own) {
-        let about = format!("{path} {}", name(arg));
-        facts.extend(properties(arg).iter().map(|property| format!("{about}: {property}")));
-        for other in command.get_arg_conflicts_with(arg) {
-            let mut both = [about.clone(), format!("{path} {}", name(other))];
-            both.sort();
-            facts.insert(format!("{} needs only one of them", both.join(" & ")));
+        let properties = properties(arg);
+        let mut needed = given(arg).map(|given| missing(command, &[given])).unwrap_or_default();
+        needed.retain(|missing| !always.contains(missing));
+        for spelling in names(arg) {
+            let about = format!("{path} {spelling}");
+            let aliases = names(arg).into_iter().filter(|other| *other != spelling);
+            facts.extend(aliases.map(|alias| format!("{about}: alias {alias}")));
+            facts.extend(properties.iter().map(|property| format!("{about}: {property}")));
+            for other in command.get_arg_conflicts_with(arg).into_iter().flat_map(names) {
+                let mut both = [about.clone(), format!("{path} {other}")];
+                both.sort();
+                facts.insert(format!("{} needs only one of them", both.join(" & ")));
+            }
+            facts.extend(needed.iter().map(|missing| format!("{about} needs {missing}")));
+            facts.insert(about);
         }
-        if let Some(given) = given(arg) {
-            let more = missing(command, &[given]).into_iter().filter(|missing| !always.contains(missing));
-            facts.extend(more.map(|missing| format!("{about} needs {missing}")));
-        }
-        facts.insert(about);
     }
     let global: Vec<_> = command.get_arguments().filter(|arg| arg.is_global_set()).collect();
     for inner in command.get_subcommands().filter(|inner| inner.get_name() != "help") {
-        describe(inner, &format!("{path} {}", inner.get_name()), &global, facts);
+        for spelling in spellings(inner) {
+            describe(inner, &format!("{path} {spelling}"), &global, facts);
+        }
     }
+}
+
+/// The name of a command, and its aliases.
+pub fn spellings(command: &Command) -> impl Iterator<Item = &str> {
+    std::iter::once(command.get_name()).chain(command.get_all_aliases())
+}
+
+fn names(arg: &Arg) -> Vec<String> {
+    let aliases = arg.get_all_aliases().unwrap_or_default().into_iter().map(|alias| format!("--{alias}"));
+    std::iter::once(name(arg)).chain(aliases).collect()
 }
 
 fn name(arg: &Arg) -> String {
@@ -71,7 +89,6 @@ fn properties(arg: &Arg) -> Vec<String> {
     let values = arg.get_num_args().unwrap();
     let mut found = vec![format!("takes {values} values")];
     found.extend(arg.get_short().map(|short| format!("short -{short}")));
-    found.extend(arg.get_all_aliases().unwrap_or_default().iter().map(|alias| format!("alias --{alias}")));
     found.extend(arg.get_env().map(|variable| format!("variable {}", variable.display())));
     found.extend(arg.get_value_delimiter().map(|sign| format!("values apart by `{sign}`")));
     found.extend(arg.is_global_set().then(|| "also for inner commands".to_owned()));

@@ -75,7 +75,7 @@ fn cause(kind: AlertKind) -> String {
             .into(),
         SynchronizationFailed => "the last synchronization failed; the alert shows the reason".into(),
         AccountPending => "an account waits for approval, or for its registration with central".into(),
-        CommonNamePending => "the certificate for products needs a synchronization to get the new common name".into(),
+        CommonNamePending => "during an upgrade to 0.6.0, a new common name still needs a synchronization".into(),
         CertificateExpiring => format!(
             "the certificate for products, or your own one for browsers, expires within {}",
             days(license::SERVER_CERTIFICATE_EXPIRING)

@@ -96,6 +96,7 @@ fn each_group_uses_only_the_groups_below_it() {
 fn the_subjects_of_central_have_no_import_cycle() {
     let layers = [
         "store",
+        "hosting",
         "events",
         "access",
         "catalog",

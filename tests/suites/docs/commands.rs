@@ -7,24 +7,30 @@ use testkit::manual;
 const INTRODUCTION: &str = "\
 # Commands
 
-`licraft COMMAND --help` and the manual pages explain each option, and have examples. Options in brackets can be left out.
+`licraft COMMAND --help` and the manual pages explain each option, and have examples. They also have the advanced
+options, which this page omits. Options in brackets can be left out.
 
 Exit codes: 0 success, 1 failure, 2 usage error, 3 prevented by cluster state. `licraft check` uses the exit codes of a
 Nagios plug-in.
 ";
 
-fn program() -> Command {
+pub fn program() -> Command {
     let mut program = licraft::cli::definition();
     program.build();
     program
 }
 
-fn subcommands(command: &Command) -> impl Iterator<Item = &Command> {
+pub fn subcommands(command: &Command) -> impl Iterator<Item = &Command> {
     command.get_subcommands().filter(|command| !command.is_hide_set() && command.get_name() != "help")
 }
 
 fn arguments(command: &Command) -> impl Iterator<Item = &Arg> {
     command.get_arguments().filter(|arg| !arg.is_hide_set() && !matches!(arg.get_long(), Some("help" | "version")))
+}
+
+/// An option that the row of a command leaves to `--help`, because a normal site never needs it.
+fn is_advanced(arg: &Arg) -> bool {
+    arg.get_help_heading() == Some("Advanced") && !arg.is_required_set()
 }
 
 fn usage(arg: &Arg) -> String {
@@ -54,7 +60,7 @@ fn shared_options(command: &Command, parent: Option<&Command>) -> String {
 
 /// One row for `command` if it can be run, and for each command below it.
 fn rows(name: &str, command: &Command) -> String {
-    let own = arguments(command).filter(|arg| !arg.is_global_set());
+    let own = arguments(command).filter(|arg| !arg.is_global_set() && !is_advanced(arg));
     let own: Vec<_> =
         own.map(|arg| if arg.is_required_set() { usage(arg) } else { format!("[{}]", usage(arg)) }).collect();
     let mut text = String::new();
@@ -86,9 +92,9 @@ fn the_reference_has_every_command() {
     text.extend(single.iter().map(|command| rows(command.get_name(), command)));
     for group in groups {
         let (name, shared) = (group.get_name(), shared_options(group, Some(&program)));
-        let aliases: String = group.get_visible_aliases().map(|alias| format!(" Also `licraft {alias}`.")).collect();
-        text += &format!("\n## {name}\n\n{}.{aliases}\n{shared}{head}{}", about(group), rows(name, group));
+        text += &format!("\n## {name}\n\n{}.\n{shared}{head}{}", about(group), rows(name, group));
     }
+    text += &super::old_names::section(&program);
     is_generated("commands", &text);
 }
 
@@ -100,7 +106,10 @@ fn unknown_word<'a>(program: &Command, line: &'a str) -> Option<&'a str> {
     for word in words.take_while(|word| !matches!(*word, "#" | "|" | "…" | "--" | "-->" | "COMMAND")) {
         if word.starts_with('-') && word != "-" {
             let is = |arg: &&Arg| {
-                arg.get_long_and_visible_aliases().into_iter().flatten().any(|long| word == format!("--{long}"))
+                arg.get_long()
+                    .into_iter()
+                    .chain(arg.get_all_aliases().unwrap_or_default())
+                    .any(|long| word == format!("--{long}"))
                     || arg.get_short().is_some_and(|short| word == format!("-{short}"))
             };
             let Some(option) = command.get_arguments().find(is) else { return Some(word) };

@@ -38,7 +38,12 @@ fn server_settings() -> String {
                 Input::Certificates => "PEM".into(),
             };
             let meaning = format!("{}: {}", setting.title, setting.description);
-            text += &row(&[group, &code(setting.key), &value, &code(setting.shown(&Settings::default())), &meaning]);
+            let default = match setting.key {
+                // The mode has no effect before the first deployment, which stores this one.
+                "pair-mode" => "continue".to_owned(),
+                _ => setting.shown(&Settings::default()),
+            };
+            text += &row(&[group, &code(setting.key), &value, &code(default), &meaning]);
         }
     }
     text

@@ -38,7 +38,7 @@ pub struct TeardownArgs {
 
 pub async fn remove(args: RemoveArgs, context: &Context) -> Result<ExitCode, CliError> {
     args.yes.confirm(&format!(
-        "{} will be retired. It must be provisioned again before it can rejoin a cluster. Continue?",
+        "{} will be retired. It can only join a cluster again as a new node. Continue?",
         args.node
     ))?;
     context.operate("removing", RemoveRequest { node: args.node.clone() }, ClusterClient::remove).await?;
@@ -81,8 +81,8 @@ pub async fn teardown(args: TeardownArgs, context: &Context) -> Result<ExitCode,
                 "Products now reach this server at its own address only.\n\
                  If you rebuild the cluster, for example after a restore, pass the same virtual IP to `licraft ha \
                  deploy --vip`. The products then need no change.\n\
-                 If the server stays stand-alone, set its address with `licraft cert set-common-name`, synchronize \
-                 each account, and change the URL of the products. They do not have to register again."
+                 If the server stays stand-alone, set its address with `licraft cert set-common-name`, and change \
+                 the URL of the products. They do not have to register again."
             }
         });
         // Scripts of operators wait for this exact sentence, including both spaces.
@@ -118,7 +118,7 @@ fn no_active_node(status: &ClusterStatus) -> AdminError {
 
 /// What a teardown on this node does while the node `active` is active.
 fn consequence(status: &ClusterStatus, active: &str) -> String {
-    const RETIRED: &str = "will be retired: read-only and without the cluster keys, until provisioned again.";
+    const RETIRED: &str = "will be retired: read-only and without the cluster keys, until it joins a cluster again.";
     let (without, keeps) = match status.vip_addresses.is_empty() {
         true if status.names.is_empty() => ("", ""),
         true => (" with the same name", ""),

@@ -40,7 +40,7 @@ pub struct Args {
     #[arg(long, value_name = "ADDRESS")]
     tiebreaker: Option<std::net::IpAddr>,
     /// Network interface for the address. Default: the interface that reaches it.
-    #[arg(long, value_name = "IF")]
+    #[arg(long, value_name = "IF", help_heading = "Advanced")]
     interface: Option<String>,
     /// Only run the checks.
     #[arg(long)]
@@ -141,7 +141,7 @@ fn describe(given_up: &[String], vip: &[String], names: &[String], products: &Se
     };
     format!(
         "{change}\nRegistered product instances: {} ({}{more}). Products that connect through {old} lose their \
-         connection.\nNext: run `licraft sync now`, so that central certifies the new address; then {then}.",
+         connection.\nNext: {then}.",
         products.product_instances,
         products.first_product_instances.join(", ")
     )

@@ -21,7 +21,7 @@ pub struct Args {
     #[command(flatten)]
     yes: Yes,
     /// Test the fence command of a two-node cluster instead: it powers off the other node, which must then come back.
-    #[arg(long)]
+    #[arg(long, help_heading = "Advanced")]
     fence: bool,
 }
 

@@ -1,4 +1,4 @@
-//! `licraft ha generate-keys`.
+//! `licraft ha invite`.
 
 use super::super::Context;
 use super::super::error::CliError;
@@ -12,12 +12,11 @@ use std::process::ExitCode;
 /// On the active node: create a pairing code for new nodes. It is valid for 30 minutes, and replaces an older code.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
-  licraft ha generate-keys
-  licraft ha generate-keys --nodes 1
-  licraft ha generate-keys -o json")]
+  licraft ha invite
+  licraft ha invite -o json")]
 pub struct Args {
     /// How many nodes can join. Default: the number that is missing for two data nodes and a witness.
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=i64::from(MAX_NODES)))]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=i64::from(MAX_NODES)), help_heading = "Advanced")]
     nodes: Option<u32>,
 }
 
@@ -54,7 +53,7 @@ fn instructions(code: &PairingCode) -> String {
         (CODE_LIFE.as_secs() / 60, if *nodes == 1 { "1 node".into() } else { format!("{nodes} nodes") });
     format!(
         "Pairing code for {nodes}, valid for {minutes} minutes: {code}\n\n\
-         On the second data node run:\n  LICRAFT_PAIRING_CODE={code} licraft ha provision-standby --join {join_address}\n\
-         On the witness, a small third host, run:\n  LICRAFT_PAIRING_CODE={code} licraft ha provision-witness --join {join_address}\n"
+         On the second data node run:\n  LICRAFT_PAIRING_CODE={code} licraft ha join {join_address}\n\
+         On the witness, a small third host, run:\n  LICRAFT_PAIRING_CODE={code} licraft ha join {join_address} --witness\n"
     )
 }

@@ -25,6 +25,7 @@ use std::process::ExitCode;
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
   licraft ha status
+  licraft ha invite
   licraft ha switchover --to secondary-node")]
 pub struct Args {
     #[command(subcommand)]
@@ -33,11 +34,10 @@ pub struct Args {
 
 #[derive(Subcommand, Debug)]
 enum Verb {
-    GenerateKeys(keys::Args),
-    ProvisionStandby(provision::Args),
-    ProvisionWitness(provision::Args),
-    Deploy(deploy::Args),
     Status(status::Args),
+    Invite(keys::Args),
+    Join(provision::JoinArgs),
+    Deploy(deploy::Args),
     Stop(power::StopArgs),
     Start(power::StartArgs),
     Switchover(switchover::Args),
@@ -50,13 +50,17 @@ enum Verb {
     SetAside(set_aside::Args),
     Drill(drill::Args),
     Upgrade(upgrade::Args),
+    GenerateKeys(keys::Args),
+    ProvisionStandby(provision::ProvisionArgs),
+    ProvisionWitness(provision::ProvisionArgs),
 }
 
 pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
     match args.verb {
-        Verb::GenerateKeys(args) => keys::run(&args, context).await,
-        Verb::ProvisionStandby(args) => provision::run(args, false, context).await,
-        Verb::ProvisionWitness(args) => provision::run(args, true, context).await,
+        Verb::Invite(args) | Verb::GenerateKeys(args) => keys::run(&args, context).await,
+        Verb::Join(args) => provision::run(args, context).await,
+        Verb::ProvisionStandby(args) => provision::run(args.into_join(false), context).await,
+        Verb::ProvisionWitness(args) => provision::run(args.into_join(true), context).await,
         Verb::Deploy(args) => deploy::run(args, context).await,
         Verb::Status(_) => status::run(context).await,
         Verb::Stop(args) => power::stop(args, context).await,

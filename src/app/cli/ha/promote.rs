@@ -81,7 +81,7 @@ pub async fn resolve(args: ResolveArgs, context: &Context) -> Result<ExitCode, C
         "original" | "restored" => (
             format!("The {keep} server"),
             "server",
-            "Provision the nodes of the other server again, unless they are set up unattended.",
+            "Add the nodes of the other server with `licraft ha join --replace`, unless they are set up unattended.",
         ),
         _ => (keep.clone(), "node", "The other node joins again as its standby."),
     };

@@ -1,4 +1,4 @@
-//! `licraft ha provision-standby` and `licraft ha provision-witness`.
+//! `licraft ha join`, and its old forms `provision-standby` and `provision-witness`.
 
 use super::super::Context;
 use super::super::error::CliError;
@@ -9,19 +9,42 @@ use std::process::ExitCode;
 /// On a new node: join a cluster with a pairing code.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
-  LICRAFT_PAIRING_CODE=CODE licraft ha provision-standby --join 10.0.0.5:7440
-  licraft ha provision-standby --join 10.0.0.5:7440 --name node-b
-  licraft ha provision-witness --join 10.0.0.5:7440 --code CODE --replace --yes")]
-pub struct Args {
-    /// Address to join, as `licraft ha generate-keys` printed it.
+  LICRAFT_PAIRING_CODE=CODE licraft ha join 10.0.0.5:7440
+  LICRAFT_PAIRING_CODE=CODE licraft ha join 10.0.0.5:7440 --witness")]
+pub struct JoinArgs {
+    /// Address to join, as `licraft ha invite` printed it.
+    address: String,
+    /// Join as the witness, which votes but serves no licenses. Default: join as the standby.
+    #[arg(long)]
+    witness: bool,
+    #[command(flatten)]
+    options: Options,
+}
+
+/// On a new node: join a cluster with a pairing code.
+#[derive(clap::Args, Debug)]
+pub struct ProvisionArgs {
+    /// Address to join, as `licraft ha invite` printed it.
     #[arg(long, value_name = "ADDR")]
     join: String,
-    /// Pairing code from `licraft ha generate-keys`; `-` reads it from standard input. Default: prompt on the terminal.
+    #[command(flatten)]
+    options: Options,
+}
+
+impl ProvisionArgs {
+    pub fn into_join(self, witness: bool) -> JoinArgs {
+        JoinArgs { address: self.join, witness, options: self.options }
+    }
+}
+
+#[derive(clap::Args, Debug)]
+struct Options {
+    /// Pairing code from `licraft ha invite`; `-` reads it from standard input. Default: prompt on the terminal.
     #[arg(long, value_name = "CODE", env = "LICRAFT_PAIRING_CODE", hide_env_values = true, default_value = "")]
     code: String,
     /// Name of this node in the cluster. Default: the name in the configuration file, or secondary-node, witness and so
     /// on.
-    #[arg(long, value_name = "NAME")]
+    #[arg(long, value_name = "NAME", help_heading = "Advanced")]
     name: Option<String>,
     /// If this node has data, set it aside.
     #[arg(long)]
@@ -30,17 +53,18 @@ pub struct Args {
     yes: Yes,
 }
 
-pub async fn run(args: Args, witness: bool, context: &Context) -> Result<ExitCode, CliError> {
-    if args.replace {
-        args.yes.confirm("This sets the data on this node aside. Continue?")?;
+pub async fn run(args: JoinArgs, context: &Context) -> Result<ExitCode, CliError> {
+    let JoinArgs { address, witness, options } = args;
+    if options.replace {
+        options.yes.confirm("This sets the data on this node aside. Continue?")?;
     }
-    let code = match args.code.as_str() {
+    let code = match options.code.as_str() {
         "" if is_interactive() => ask_secret("Pairing code: ")?.trim().to_owned(),
         "" => return Err(CliError::usage("the pairing code is missing: use --code or LICRAFT_PAIRING_CODE")),
-        _ => secret(args.code)?,
+        _ => secret(options.code)?,
     };
-    let name = args.name.unwrap_or_default();
-    let request = ProvisionRequest { join: args.join, code, witness, replace: args.replace, name };
+    let name = options.name.unwrap_or_default();
+    let request = ProvisionRequest { join: address, code, witness, replace: options.replace, name };
     context.operate("joining", request, ClusterClient::provision).await?;
     let role = if witness { "witness" } else { "standby" };
     let next = "If the cluster is deployed, it adds this node automatically. If not, run\n\

@@ -34,7 +34,7 @@ pub struct Args {
     #[arg(long)]
     finish: bool,
     /// How long to wait, after each node, for the cluster to return to normal.
-    #[arg(long, value_name = "SECONDS", default_value_t = 120, conflicts_with = "finish")]
+    #[arg(long, value_name = "SECONDS", default_value_t = 120, conflicts_with = "finish", help_heading = "Advanced")]
     #[arg(value_parser = clap::value_parser!(u64).range(1..=86_400))]
     timeout: u64,
 }

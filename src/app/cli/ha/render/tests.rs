@@ -338,7 +338,7 @@ fn retired_and_uninitialised() {
     status.cluster = ClusterState::Retired;
     assert!(render_status(&status).contains("Database is read-only: this node was retired from the cluster.\n"));
     status.cluster = ClusterState::Uninitialised;
-    status.verdict = "This node has no data. Run `licraft init`, or `licraft ha provision-standby` to join.".into();
+    status.verdict = "This node has no data. Run `licraft init`, or `licraft ha join` to join.".into();
     let text = render_status(&status);
     assert!(text.starts_with("Error: cluster is not currently running on this node\n"), "{text}");
     assert!(text.contains("DB service not currently running.\n\nThis node has no data."), "{text}");
