@@ -2,8 +2,8 @@
 
 pub use crate::access::{TokenRow, UserRow};
 pub use crate::api::{
-    AdminReply, AdminRequest, CustomerKey, CustomerReply, CustomerRequest, OperateRequest, Reply, Request, SalesReply,
-    SalesRequest, ShopReply, ShopRequest,
+    AdminReply, AdminRequest, CustomerKey, CustomerReply, CustomerRequest, HostingRequest, InvitationRequest,
+    OperateRequest, Reply, Request, SalesReply, SalesRequest, ShopReply, ShopRequest,
 };
 pub use crate::caller::Caller;
 pub use crate::catalog::{Grace, PolicyChange, attribute, rules_in_words};
@@ -12,6 +12,7 @@ pub use crate::customers::{
 };
 pub use crate::day::Day;
 pub use crate::events::{AddWebhook, AuditRow, EVENT_KINDS, Event, NewWebhook, WebhookRow};
+pub use crate::hosting::{CODE_DAYS, Cluster, ClusterAccess, Hosted, Hosting, TOKEN_DESCRIPTION, Tenant, Undelivered};
 pub use crate::issuing::IssuingRow;
 pub use crate::moment::Moment;
 pub use crate::orders::{
@@ -21,6 +22,8 @@ pub use crate::orders::{
     RenewalRules, Sale, SaleLine, SetCatalog, SetLicense, SetOldLicense, SetPolicy, Subscription, SubscriptionAction,
     SubscriptionEvent, SubscriptionItem, SubscriptionState, SubscriptionStatus, tag_and_quantity,
 };
-pub use crate::servers::{MeterSum, OfflineTerms, RegistrationRow, ServerRow, Unmet};
-pub use crate::settings::SettingRow;
-pub use crate::store::{CentralEvent, CustomerDetails, Order, WithDetails};
+pub use crate::servers::{
+    INVITATION_DAYS, Invited, MeterSum, NewInvitation, OfflineTerms, RegistrationRow, ServerRow, Site, Unmet,
+};
+pub use crate::settings::{PUBLIC_HOST, SettingRow};
+pub use crate::store::{Binding, CentralEvent, CustomerDetails, Order, WithDetails};

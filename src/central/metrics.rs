@@ -3,6 +3,7 @@
 use crate::backups::last_backup;
 use crate::caller::{BillingToken, Caller};
 use crate::events::list_webhooks;
+use crate::hosting::{hosting_cluster, pending_deliveries};
 use crate::refusal::Result;
 use crate::shared::Shared;
 use crate::store::{Index, Registration, ServerRecord, Snapshot};
@@ -51,12 +52,17 @@ fn readings(snapshot: &Snapshot) -> Result<Readings> {
     let failing = list_webhooks(snapshot)?.iter().filter(|hook| hook.failure.is_some()).count();
     all.gauge("licraft_central_webhooks_failing", "Webhooks whose last delivery has failed", failing as f64);
 
+    let failing = pending_deliveries(snapshot)?.iter().filter(|pending| pending.failure.is_some()).count();
+    let help = "Hosted virtual accounts whose last change has failed to reach the cluster";
+    all.gauge("licraft_central_hosting_failing", help, failing as f64);
+
     let backup = last_backup(snapshot)?;
     let saved = seconds(backup.saved.unwrap_or_default());
     all.gauge("licraft_central_last_backup_timestamp_seconds", "The last daily backup, or 0", saved);
     all.gauge("licraft_central_backup_failing", "Whether the daily backup fails", flag(backup.failure.is_some()));
     let keys = snapshot.signing_keys();
     let ends = crate::expiry::certificates(keys).map(|(der, label, ..)| Ok((label, Some(pki::ca::not_after(der)?))));
-    all.certificates(ends.into_iter().collect::<Result<Vec<_>>>()?);
+    let identity = hosting_cluster(snapshot)?.map(|cluster| Ok(("hosting-identity", Some(cluster.identity_ends))));
+    all.certificates(ends.into_iter().chain(identity).collect::<Result<Vec<_>>>()?);
     Ok(all)
 }

@@ -13,6 +13,7 @@ use machine::Clock;
 use parking_lot::Mutex;
 use pki::PkiError;
 use std::path::Path;
+use tokio::sync::Notify;
 
 impl Service {
     /// Creates keys and an empty store in `dir`, which must not exist or must be empty. The key of the vendor root goes
@@ -52,6 +53,7 @@ impl Service {
             writer: Mutex::new(()),
             upgraded: None,
             touched: Mutex::default(),
+            committed: Notify::new(),
         };
         service.finish(change)?;
         founding.finish()?;
@@ -95,6 +97,7 @@ impl Service {
             writer: Mutex::new(()),
             upgraded: None,
             touched: Mutex::default(),
+            committed: Notify::new(),
         };
         service.upgraded = bring_up_to_date(&service, &meta)?;
         Ok(service)

@@ -3,8 +3,9 @@
 
 use crate::api::{AdminReply, AdminRequest, Reply, Request};
 use crate::caller::Caller;
-use crate::jobs::{deliver_events, run_daily_backups, run_timer};
+use crate::jobs::{deliver_events, deliver_to_cluster, run_daily_backups, run_timer};
 use crate::metrics::{METRICS_PATH, metrics_page};
+use crate::public_url::{certified_hosts, remember_served};
 use crate::refusal::{CentralError, Refusal};
 use crate::service::Service;
 use crate::shared::{Shared, limit};
@@ -20,9 +21,9 @@ use axum::serve::IncomingStream;
 use axum::{Router, middleware};
 use documents::{MAX_DOCUMENT_BYTES, RefusalReason};
 use machine::Clock;
-use net::{Limits, Problem, recognise, serve_plain, serve_tls};
+use net::{Kind, Limits, Problem, recognise, serve_plain, serve_tls};
 use pki::tls;
-use pki::tls::ServerTls;
+use pki::tls::{Identity, ServerTls};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -134,11 +135,12 @@ pub async fn start(
     hosts: &[String],
     clock: Clock,
 ) -> Result<Running, ServeError> {
-    let identity = service.keys().tls_identity(hosts, clock()).map_err(CentralError::from)?;
+    let identity = tls_identity(&service, hosts, &clock)?;
     let tls = ServerTls::new(&identity, ALPN).map_err(CentralError::from)?;
     let (tcp, address) = bind(listen).await?;
     let socket = socket_path(dir);
     let unix = bind_socket(&socket)?;
+    remember_served(&service, hosts, address)?;
 
     let stop = CancellationToken::new();
     let failure = Arc::default();
@@ -148,8 +150,8 @@ pub async fn start(
         stop: stop.clone(),
         failure: Arc::clone(&failure),
         limiter: Arc::default(),
-        rolled_over: Arc::default(),
-        url: url_of(hosts, address).into(),
+        recertify: Arc::default(),
+        setups: Arc::default(),
         metrics: Arc::new(telemetry::Metrics::of_ports()),
     };
     let mut tasks = JoinSet::new();
@@ -173,6 +175,7 @@ pub async fn start(
     tasks.spawn(run_daily_backups(shared.clone()));
     tasks.spawn(run_timer(shared.clone()));
     tasks.spawn(deliver_events(shared.clone()));
+    tasks.spawn(deliver_to_cluster(shared.clone()));
     tasks.spawn(serve_tls(tcp, tls.clone(), documents, LIMITS, stop.clone()));
     tasks.spawn(renew_certificate(shared, tls, hosts.to_vec(), clock, stop.clone()));
     let stopped = stop.clone();
@@ -186,12 +189,8 @@ pub async fn start(
     Ok(Running { address, stop, tasks, failure, socket, metrics })
 }
 
-fn url_of(hosts: &[String], address: SocketAddr) -> String {
-    match hosts.first() {
-        Some(ipv6) if ipv6.contains(':') => format!("https://[{ipv6}]:{}", address.port()),
-        Some(host) => format!("https://{host}:{}", address.port()),
-        None => format!("https://{address}"),
-    }
+fn tls_identity(service: &Service, hosts: &[String], clock: &Clock) -> Result<Identity, CentralError> {
+    Ok(service.keys().tls_identity(&certified_hosts(&service.snapshot()?, hosts)?, clock())?)
 }
 
 async fn bind(listen: SocketAddr) -> Result<(TcpListener, SocketAddr), ServeError> {
@@ -233,7 +232,8 @@ pub async fn request(dir: &Path, request: &Request) -> Result<Reply, ServeError>
         return response.json().await.map_err(|e| failed(&e));
     }
     let problem: Problem = response.json().await.map_err(|e| failed(&e))?;
-    match RefusalReason::of(&problem) {
+    let is_of_cluster = problem.code == Kind::Unreachable.as_str();
+    match RefusalReason::of(&problem).or(is_of_cluster.then_some(RefusalReason::InUse)) {
         Some(reason) => {
             Err(CentralError::from(Refusal { reason, message: problem.detail, field: problem.field }).into())
         }
@@ -297,10 +297,10 @@ async fn renew_certificate(shared: Shared, tls: ServerTls, hosts: Vec<String>, c
         tokio::select! {
             () = stop.cancelled() => return,
             () = tokio::time::sleep(RENEW_CERTIFICATE) => {}
-            () = shared.rolled_over.notified() => {}
+            () = shared.recertify.notified() => {}
         }
         let renewed =
-            shared.service.keys().tls_identity(&hosts, clock()).and_then(|identity| tls.renew(&identity, ALPN));
+            tls_identity(&shared.service, &hosts, &clock).and_then(|identity| Ok(tls.renew(&identity, ALPN)?));
         if let Err(error) = renewed {
             tracing::error!(%error, "central's HTTPS certificate could not be renewed; tried again tomorrow");
         }

@@ -9,6 +9,7 @@ use parking_lot::Mutex;
 use std::fmt;
 use std::path::PathBuf;
 use std::sync::Arc;
+use tokio::sync::Notify;
 
 /// The vendor's authority, with its store and its keys.
 pub struct Service {
@@ -21,6 +22,8 @@ pub struct Service {
     pub(crate) writer: Mutex<()>,
     pub(crate) upgraded: Option<String>,
     pub(crate) touched: Mutex<Touched>,
+    /// Wakes the job that delivers changes to the hosting cluster.
+    pub(crate) committed: Notify,
 }
 
 impl fmt::Debug for Service {
@@ -57,6 +60,7 @@ impl Service {
         let subjects = Touched::subjects_of(&batch);
         self.store.commit(batch)?;
         self.touched.lock().add(subjects);
+        self.committed.notify_one();
         Ok(())
     }
 

@@ -1,5 +1,6 @@
 //! The settings of central, and the key that seals their secrets.
 
+use crate::public_url::PublicHost;
 use crate::refusal::{CentralError, Result, invalid, refused};
 use crate::store::{Change, Snapshot, StoreError};
 use backup::Daily;
@@ -20,6 +21,13 @@ use std::os::unix::fs::{MetadataExt, fchown};
 
 const SEALING_KEY: &str = "sealing.key";
 
+pub const PUBLIC_HOST: Setting = setting(
+    "public-host",
+    "Public host name",
+    Input::Text,
+    "",
+    "where customers reach central, as HOST or HOST:PORT; empty: the first --host of `serve`",
+);
 pub const BACKUP_FOLDER: Setting = setting(
     "backup-folder",
     "Backup directory",
@@ -35,7 +43,8 @@ const ROLES: Setting = setting(
     "one in each line: `GROUP => operator`; an LDAP group is its DN",
 );
 
-pub const GROUPS: [Group; 6] = [
+pub const GROUPS: [Group; 7] = [
+    ("Address", &[PUBLIC_HOST]),
     ("Automatic backups", &[BACKUP_FOLDER, BACKUP_PASSPHRASE, BACKUP_KEEP]),
     OPENID,
     LDAP,
@@ -84,6 +93,7 @@ fn checked(setting: &Setting, text: &str) -> std::result::Result<String, String>
     let text = setting.checked(input::typed::trim(&input::text::clean(text)))?;
     match setting.key {
         _ if text.is_empty() => {}
+        key if key == PUBLIC_HOST.key => return Ok(text.parse::<PublicHost>()?.to_string()),
         key if key == ROLES.key => check_rules(&text)?,
         key if key == BACKUP_PASSPHRASE.key => backup::check_passphrase(&text).map_err(|error| error.to_string())?,
         key if key == BACKUP_FOLDER.key => Daily::try_folder(&text).map_err(|error| match error.kind() {

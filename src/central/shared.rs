@@ -1,13 +1,13 @@
 //! What all entry points of a running central share: the service, its failure, and the limits for each source.
 
-use crate::api::{AdminReply, AdminRequest, Reply, Request, ShopRequest, answer_for};
+use crate::api::{AdminReply, AdminRequest, OperateRequest, Reply, Request, ShopRequest, answer_for};
 use crate::caller::Caller;
-use crate::jobs::send_test_event;
+use crate::jobs::{call_cluster, send_test_event};
 use crate::refusal::{CentralError, Refusal};
 use crate::servers::outdated_warning;
 use crate::service::Service;
-use crate::settings::load_settings;
-use crate::store::Snapshot;
+use crate::settings::{PUBLIC_HOST, load_settings};
+use crate::store::{Change, Snapshot};
 use crate::worklists::WorklistCache;
 use axum::Extension;
 use axum::extract::State;
@@ -18,6 +18,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
+use web::fields::EditLocks;
 
 /// How often a job looks for work.
 const LOOK: Duration = Duration::from_secs(1);
@@ -29,11 +30,11 @@ pub struct Shared {
     pub stop: CancellationToken,
     pub failure: Arc<parking_lot::Mutex<Option<String>>>,
     pub limiter: Arc<Limiter>,
-    /// Signals that a new issuing CA signs. HTTPS then needs a new certificate.
-    pub rolled_over: Arc<Notify>,
+    /// Signals that HTTPS may need a new certificate, for a new issuing CA or a new public host.
+    pub recertify: Arc<Notify>,
     pub metrics: Arc<telemetry::Metrics>,
-    /// The URL at which servers reach central: its first host name and its port.
-    pub url: Arc<str>,
+    /// The virtual accounts that are being set up on the hosting cluster.
+    pub setups: Arc<EditLocks>,
 }
 
 impl Shared {
@@ -57,10 +58,20 @@ impl Shared {
         {
             return send_test_event(self, name.clone()).await.map(Reply::Admin);
         }
-        let rolls_over = matches!(request, Request::Admin(AdminRequest::UseIssuing { .. }));
+        if let (Request::Hosting(request), None) = (&request, &caller.smart_account)
+            && let Some(reply) = call_cluster(self, &caller, request).await?
+        {
+            return Ok(reply);
+        }
+        let changes_certificate = match &request {
+            Request::Admin(AdminRequest::Operate(OperateRequest::SetSettings(values))) => {
+                values.iter().any(|(key, _)| key == PUBLIC_HOST.key)
+            }
+            request => matches!(request, Request::Admin(AdminRequest::UseIssuing { .. })),
+        };
         let reply = self.run(move |service| service.request(&caller, request)).await?;
-        if rolls_over {
-            self.rolled_over.notify_one();
+        if changes_certificate {
+            self.recertify.notify_one();
         }
         Ok(reply)
     }
@@ -81,6 +92,25 @@ impl Shared {
         work: impl FnOnce(&Snapshot) -> Result<T, CentralError> + Send + 'static,
     ) -> Result<T, Problem> {
         self.run(|service| work(&service.snapshot()?)).await
+    }
+
+    /// Commits what `work` changes, for a job that has no request of its own.
+    pub async fn change<T: Send + 'static>(
+        &self,
+        actor: &str,
+        work: impl FnOnce(&Snapshot, &mut Change) -> Result<T, CentralError> + Send + 'static,
+    ) -> Result<T, Problem> {
+        let actor = actor.to_owned();
+        self.run(move |service| {
+            let _one_at_a_time = service.writer.lock();
+            let mut change = service.begin(&actor)?;
+            let result = work(&service.snapshot()?, &mut change)?;
+            if !change.is_empty() {
+                service.finish(change)?;
+            }
+            Ok(result)
+        })
+        .await
     }
 
     /// Runs `work` on a thread that may block. If the store fails, central stops.

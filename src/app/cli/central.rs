@@ -6,7 +6,9 @@ mod booking;
 mod catalog;
 mod entitle;
 mod host;
+mod hosting;
 mod import;
+mod invite;
 mod issuing;
 mod old_license;
 mod operate;
@@ -15,6 +17,7 @@ mod overview;
 mod print;
 mod registration;
 mod server;
+mod start;
 mod subscription;
 mod token;
 mod user;
@@ -40,19 +43,18 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
+/// The directory of the service in the packages.
+const DEFAULT_DIR: &str = "/var/lib/licraft-central";
 /// How long a command waits for another process to release the store.
 const STORE_PATIENCE: Duration = Duration::from_secs(60);
 
-/// Run and manage central, the vendor's server: customers, orders, and on-prem servers.
+/// Run and manage central, the vendor's server: customers, licenses and sales.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
-  licraft central init --dir /var/lib/central
-  licraft central serve --dir /var/lib/central --listen 0.0.0.0:9444 --host central.example.com
-  licraft central account create Example --virtual-account Default --dir /var/lib/central
-  licraft central catalog set LIC_BASE --name \"Base License\" --dir /var/lib/central
-  licraft central order add --smart-account Example --virtual-account Default \\
-      --license LIC_BASE --quantity 100 --years 1 --dir /var/lib/central
-  licraft central user create ann --dir /var/lib/central")]
+  licraft central start --name \"Example Vendor\" --host central.example.com
+  licraft central catalog set BASE --name Base
+  licraft central subscription set SUB-1 --customer Example \\
+      --item BASE=100 --paid-until 2030-12-31")]
 pub struct Args {
     #[command(subcommand)]
     command: Command,
@@ -62,19 +64,22 @@ pub struct Args {
         global = true,
         value_name = "DIR",
         env = "LICRAFT_CENTRAL_DIR",
-        default_value = "/var/lib/licraft-central"
+        default_value = DEFAULT_DIR
     )]
     dir: PathBuf,
 }
 
 #[derive(Subcommand, Debug)]
 enum Command {
+    Start(start::Args),
     Init(InitArgs),
     Serve(ServeArgs),
-    #[command(visible_alias = "customer")]
+    #[command(name = "customer", alias = "account")]
     Account(account::Args),
     Catalog(catalog::Args),
     Renewals(overview::RenewalsArgs),
+    Invite(invite::Args),
+    Hosting(hosting::Args),
     Host(host::Args),
     Entitle(Box<entitle::Args>),
     Order(order::Args),
@@ -82,13 +87,15 @@ enum Command {
     /// List the usage totals that products have reported.
     #[command(after_help = "Examples:\n  licraft central usage -o json")]
     Usage,
-    #[command(visible_alias = "legacy-license")]
+    #[command(name = "legacy-license", alias = "old-license")]
     OldLicense(old_license::Args),
     Import(import::Args),
     Webhook(webhook::Args),
     VendorString(vendor_string::Args),
+    #[command(name = "invitation", alias = "registration")]
     Registration(registration::Args),
     Server(server::Args),
+    #[command(name = "respond", alias = "answer")]
     Answer(AnswerArgs),
     User(user::Args),
     Token(token::Args),
@@ -99,7 +106,7 @@ enum Command {
     Settings(operate::SettingsArgs),
 }
 
-/// Create the vendor root, the issuing CA and an empty database.
+/// Create the vendor root, the issuing CA and an empty database, without starting central.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
   licraft central init --dir /var/lib/central --name \"Example Vendor\"
@@ -114,7 +121,7 @@ struct InitArgs {
     root_key: Option<PathBuf>,
 }
 
-/// Start central, to serve on-prem servers over HTTPS.
+/// Run an existing central in the foreground, as its service does.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
   licraft central serve --dir /var/lib/central --listen 0.0.0.0:9444 --host central.example.com")]
@@ -128,13 +135,16 @@ struct ServeArgs {
     /// Also serve /metrics at this address and port, without TLS and without a token.
     #[arg(long, value_name = "ADDR")]
     metrics: Option<SocketAddr>,
+    /// Print the URL for customers instead of the listen address.
+    #[arg(skip)]
+    shows_public_url: bool,
 }
 
 /// Copy the data of central into a new directory, even while central runs. To start central from the copy: `licraft
 /// central serve --dir COPY`.
 ///
 /// The copy contains the keys of central. If you start central from the copy, later changes are lost: on-prem servers
-/// that synchronized later are refused until `licraft central server resume`, and open registration codes are revoked.
+/// that synchronized later are refused until `licraft central server resume`, and unused invitations are revoked.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
   licraft central backup /srv/backups/central-2026-12-18")]
@@ -146,7 +156,7 @@ struct BackupArgs {
 /// Create the response file for a request file.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
-  licraft central answer request.json response.json")]
+  licraft central respond request.json response.json")]
 struct AnswerArgs {
     /// Request file from the on-prem server.
     request: PathBuf,
@@ -166,6 +176,9 @@ pub fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
 async fn dispatch(args: Args, context: &Context) -> Result<(), CliError> {
     let (dir, format) = (&args.dir, context.format);
     match args.command {
+        Command::Start(args) => start::run(dir, args).await,
+        Command::Invite(args) => invite::run(dir, args, format).await,
+        Command::Hosting(args) => hosting::run(dir, args, format).await,
         Command::Init(init) => self::init(dir, &init, format),
         Command::Serve(serve) => self::serve(dir, serve).await,
         Command::Account(args) => account::run(dir, args, format).await,
@@ -237,7 +250,9 @@ async fn serve(dir: &Path, args: ServeArgs) -> Result<(), CliError> {
     if let Some(listen) = args.metrics {
         running.serve_metrics(listen).await.map_err(serve_failed)?;
     }
-    let banner = format!("Serving https://{}\nVendor root fingerprint: {fingerprint}\n", running.address);
+    let url =
+        if args.shows_public_url { start::public_url(dir).await? } else { format!("https://{}", running.address) };
+    let banner = start::banner(&url, &fingerprint);
     // Standard output may be a full pipe. This thread is not joined, so it cannot prevent an orderly stop.
     std::thread::Builder::new()
         .spawn(move || {

@@ -1,9 +1,12 @@
 //! Every request to central. It wraps [`AdminRequest`], which cannot grow.
 
 use super::Access::{Billing, Everyone};
-use super::{AdminRequest, CustomerRequest, Reply, ShopRequest, if_match, once, plans};
+use super::{
+    AdminRequest, CustomerRequest, HostingRequest, InvitationRequest, Reply, ShopRequest, if_match, once, plans,
+};
 use crate::events::events_after;
 use crate::orders::{Booking, show_subscription};
+use crate::public_url::public_url;
 use serde::{Deserialize, Serialize};
 
 /// A request to central. An [`AdminRequest`] keeps its own JSON, to which stored idempotency keys are bound.
@@ -13,10 +16,14 @@ use serde::{Deserialize, Serialize};
 #[allow(clippy::large_enum_variant)] // No larger than the request that it wraps.
 pub enum Request {
     Customer(CustomerRequest),
+    Invitation(InvitationRequest),
+    Hosting(HostingRequest),
     /// Replies with the first order of the subscription to which the named order belongs.
     ShowSubscription {
         order: String,
     },
+    /// Replies with the URL at which customers reach central, or else with an empty text.
+    PublicUrl,
     /// The events with a higher number, oldest first.
     EventFeed {
         after: u64,
@@ -40,10 +47,13 @@ plans! {
     impl Request, |snapshot, caller, change| {
         Self::ShowSubscription { order } => read(Everyone, show_subscription(snapshot, caller, order)),
         Self::EventFeed { after, limit } => read(Billing, events_after(snapshot, *after, *limit).map(Reply::EventFeed)),
+        Self::PublicUrl => read(Everyone, public_url(snapshot).map(Option::unwrap_or_default)),
     } else {
         Self::Keyed { key, request } => once(key, request, request.plan()),
         Self::Conditional { tags, request } => if_match(tags, request.plan()),
         Self::Customer(request) => request.plan(),
+        Self::Invitation(request) => request.plan(),
+        Self::Hosting(request) => request.plan(),
         Self::Admin(request) => request.plan(),
     }
 }
@@ -81,6 +91,18 @@ impl From<ShopRequest> for Request {
 impl From<Booking> for Request {
     fn from(booking: Booking) -> Self {
         Self::Admin(booking.into())
+    }
+}
+
+impl From<InvitationRequest> for Request {
+    fn from(request: InvitationRequest) -> Self {
+        Self::Invitation(request)
+    }
+}
+
+impl From<HostingRequest> for Request {
+    fn from(request: HostingRequest) -> Self {
+        Self::Hosting(request)
     }
 }
 

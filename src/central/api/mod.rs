@@ -3,6 +3,7 @@
 
 mod answer;
 mod condition;
+mod connecting;
 mod customer;
 mod dispatch;
 mod envelope;
@@ -17,6 +18,7 @@ mod shop;
 
 pub use answer::*;
 pub use condition::*;
+pub use connecting::*;
 pub use customer::*;
 pub use dispatch::*;
 pub use envelope::*;

@@ -4,10 +4,11 @@ use super::{CustomerReply, SalesReply, ShopReply};
 use crate::access::{TokenRow, UserRow};
 use crate::customers::AccountRow;
 use crate::events::{AuditRow, Event};
+use crate::hosting::{Hosted, Hosting};
 use crate::issuing::IssuingRow;
 use crate::orders::{OldLicense, OrderReply, OrderRow};
 use crate::refusal::{Result, refused};
-use crate::servers::{MeterSum, RegistrationRow, ServerRow};
+use crate::servers::{Invited, MeterSum, RegistrationRow, ServerRow};
 use crate::settings::SettingRow;
 use crate::store::{CentralEvent, Order};
 use documents::{Digest, RefusalReason};
@@ -20,6 +21,9 @@ use serde::{Deserialize, Serialize};
 pub enum Reply {
     Customer(CustomerReply),
     EventFeed(Vec<Event>),
+    Invitation(Option<Invited>),
+    Hosting(Hosting),
+    Hosted(Hosted),
     #[serde(untagged)]
     Admin(AdminReply),
 }

@@ -16,8 +16,9 @@ use crate::orders::{
 };
 use crate::refusal::{Result, refused};
 use crate::servers::{
-    OfflineTerms, approve_registration, create_registration, list_metered, list_registrations, list_servers,
-    outdated_warning, readopt_server, release_account, revoke_registration, revoke_server, set_offline_terms,
+    OfflineTerms, approve_registration, create_registration, invite_first_buyer, list_metered, list_registrations,
+    list_servers, outdated_warning, readopt_server, release_account, revoke_registration, revoke_server,
+    set_offline_terms,
 };
 use crate::store::{CentralEvent, CustomerDetails, Window};
 use documents::{Digest, RefusalReason};
@@ -320,10 +321,17 @@ fn book<'a>(booking: Booking) -> Plan<'a> {
     let (_, event_kind) = booking.action.names();
     let is_dry_run = booking.options.dry_run;
     let record = Record::Booked(Box::new(booking.clone()));
-    Plan::write(Billing, |snapshot, _, change| apply_order(snapshot, booking, change))
-        .dry_run(is_dry_run)
-        .event(CentralEvent::of_kind(event_kind))
-        .if_match(record)
+    let may_invite = booking.may_invite();
+    Plan::write(Billing, move |snapshot, _, change| {
+        let reply = apply_order(snapshot, booking, change)?;
+        if may_invite {
+            invite_first_buyer(snapshot, &reply, change)?;
+        }
+        Ok(reply)
+    })
+    .dry_run(is_dry_run)
+    .event(CentralEvent::of_kind(event_kind))
+    .if_match(record)
 }
 
 /// `Service::request` carries out these requests itself, because they commit on their own. So their operation runs

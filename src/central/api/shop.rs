@@ -3,16 +3,15 @@
 use super::Access::{Billing, Everyone, Operators};
 use super::customer::add_customer;
 use super::{AdminReply, AdminRequest, CustomerKey, SalesRequest, if_match, plans};
-use crate::caller::Caller;
 use crate::customers::{CustomerRow, list_customers};
 use crate::events::{
     AddWebhook, NewWebhook, WebhookRow, add_webhook, delete_webhook, find_webhook, list_webhooks, plain_events_after,
 };
 use crate::import::{Import, Report, import_file};
-use crate::refusal::{Result, refused};
-use crate::store::{Change, CustomerDetails, Snapshot, Window};
-use documents::{Digest, RefusalReason};
-use pki::registration::RegistrationCode;
+use crate::refusal::refused;
+use crate::servers::add_code;
+use crate::store::{CustomerDetails, Window};
+use documents::RefusalReason;
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -88,8 +87,12 @@ plans! {
             let added = add_customer(snapshot, name, virtual_accounts, CustomerDetails::default(), change)?;
             Ok(ShopReply::Customer(added.record))
         }),
-        Self::AddCode { smart_account, virtual_account, days } =>
-            write(Billing, add_code(snapshot, caller, (smart_account.clone(), virtual_account.clone()), *days, change)),
+        // A kept reply has the code. That gives nothing away: the store also has its key, which proves the same.
+        Self::AddCode { smart_account, virtual_account, days } => write(Billing, {
+            snapshot.smart_account(smart_account)?;
+            let (code, _) = add_code(snapshot, (smart_account, virtual_account), *days, change)?;
+            Ok(ShopReply::Code { id: code.name(), code: code.to_string() })
+        }),
         Self::Events { after, limit } =>
             read(Billing, plain_events_after(snapshot, *after, *limit).map(AdminReply::Events)),
         Self::Webhooks => read(Operators, list_webhooks(snapshot).map(ShopReply::Webhooks)),
@@ -98,7 +101,7 @@ plans! {
         Self::DeleteWebhook { name } => write(Operators, delete_webhook(snapshot, name, change)),
         Self::TestWebhook { name } => write(Operators, {
             find_webhook(snapshot, name)?;
-            let message = "only a running central sends webhooks; start `licraft central serve`";
+            let message = "only a running central sends webhooks; run `licraft central start`";
             Err::<AdminReply, _>(refused(RefusalReason::InUse, message))
         }),
         Self::Import(import) => write(Operators, Ok(ShopReply::Import(import_file(snapshot, import, change)?.into())))
@@ -106,19 +109,4 @@ plans! {
     } else {
         Self::IfMatch { tags, request } => if_match(tags, request.plan()),
     }
-}
-
-/// A kept reply has the code. That gives nothing away: the store also has its key, which proves the same.
-fn add_code(
-    snapshot: &Snapshot,
-    caller: &Caller,
-    (smart_account, virtual_account): (String, String),
-    days: u64,
-    change: &mut Change,
-) -> Result<ShopReply> {
-    let code = RegistrationCode::generate();
-    let (id, key) = (code.name(), Digest(code.key().0));
-    let request = AdminRequest::CreateRegistration { smart_account, virtual_account, id, key, days };
-    request.plan().run(snapshot, caller, change)?;
-    Ok(ShopReply::Code { id: code.name(), code: code.to_string() })
 }

@@ -7,8 +7,8 @@ use crate::refusal::{CentralError, Result, check_account_name, check_distinct, r
 use crate::servers::{FreedEarly, shortfalls_key, withdraw_registrations};
 use crate::service::Service;
 use crate::store::{
-    AccountRecord, CentralEvent, Change, CustomerDetails, FormerName, Index, Registration, SmartAccount, Snapshot,
-    TokenRecord, UserRecord, VirtualAccount, ascending, new_virtual_account,
+    AccountRecord, CentralEvent, Change, CustomerDetails, FormerName, HostedConnection, Index, Registration,
+    SmartAccount, Snapshot, TokenRecord, UserRecord, VirtualAccount, ascending, new_virtual_account,
 };
 use documents::RefusalReason;
 
@@ -149,6 +149,7 @@ pub fn delete_virtual_account(snapshot: &Snapshot, smart: &str, name: &str, chan
     let records = snapshot.scan::<EntitlementRecord>(&["entitlement", smart, name])?;
     change.batch.remove(&FreedEarly::key(account.id));
     change.batch.remove(&shortfalls_key(account.id));
+    change.batch.remove(&HostedConnection::key(account.id));
     let book = book_of(snapshot, account)?;
     let licenses = book.open_licenses(change.now);
     if let Some(purchased) = licenses.iter().find(|license| !license.terms.is_empty()) {
@@ -214,6 +215,7 @@ pub(super) fn move_virtual_account(
         let (smart_account, virtual_account) = (smart.to_owned(), name.clone());
         change.batch.put(&key, &EntitlementRecord { smart_account, virtual_account, ..record });
     }
+    change.redeliver(&account);
     change.batch.remove(&VirtualAccount::key(&old_smart, &old));
     let key = VirtualAccount::key(smart, &name);
     change.batch.put(&key, &VirtualAccount { smart_account: smart.to_owned(), name, ..account });

@@ -42,6 +42,7 @@ pub const EVENT_KINDS: &[&str] = &[
     "twin-refused",
     "fork-refused",
     "tls-issuer-lost",
+    "hosting-failed",
     "issuing-ca-changed",
     "backup-saved",
     "backup-failed",

@@ -238,10 +238,12 @@ impl Book {
         for (tag, license) in self.held.iter().filter(|(tag, _)| !same(tag)) {
             let key = EntitlementRecord::key(&self.account.smart_account, &self.account.name, tag);
             change.batch.put(&key, &self.record(license));
+            change.redeliver(&self.account);
         }
         for (_, order) in self.orders.iter().enumerate().filter(|(n, new)| before.orders.get(*n) != Some(new)) {
             change.batch.put(&order.key(), order);
             change.batch.put(&OrderRecord::index_key(order.number), &order.key());
+            change.redeliver(&self.account);
         }
     }
 

@@ -155,6 +155,19 @@ impl From<OrderRequest> for Booking {
     }
 }
 
+impl Booking {
+    /// Whether it can be a first sale, which comes with an invitation.
+    #[must_use]
+    pub const fn may_invite(&self) -> bool {
+        let sells = match &self.action {
+            OrderAction::Add(_) => true,
+            OrderAction::Set(_, state) => state.gives_licenses(),
+            _ => false,
+        };
+        sells && !self.options.dry_run
+    }
+}
+
 impl OrderAction {
     /// Its action in the audit log, and the kind of its event.
     pub(crate) const fn names(&self) -> (&'static str, &'static str) {

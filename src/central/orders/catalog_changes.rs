@@ -196,7 +196,7 @@ pub fn follow_catalog(snapshot: &Snapshot, before: &Book, tag: &str, change: &mu
     book.exceptions.remove(tag);
     book.follow(&load_catalog(snapshot)?);
     let Some(license) = book.held.get(tag) else {
-        let message = format!("{customer} has no license {tag:?}; see `licraft central account list`");
+        let message = format!("{customer} has no license {tag:?}; see `licraft central customer list`");
         return Err(refused(RefusalReason::NotFound, message));
     };
     book.save(before, change)?;

@@ -249,7 +249,7 @@ impl Book {
 }
 
 fn unknown(name: &str) -> CentralError {
-    let message = format!("no order has the id or reference {name:?}; see `licraft central order list`");
+    let message = format!("no order has the id or reference {name:?}; see `licraft central order book`");
     refused(RefusalReason::NotFound, message)
 }
 

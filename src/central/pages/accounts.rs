@@ -1,6 +1,6 @@
 //! Customers with their licenses and usage, and the first page, which says who needs attention.
 
-use super::{Answer, App, Viewer, paged_table, policy, registrations, renewals, servers, sorted_by};
+use super::{Answer, App, Viewer, hosting, paged_table, policy, registrations, renewals, servers, sorted_by};
 use crate::catalog::rules_in_words;
 use crate::customers::{AccountRow, Balance, OverUsed, account_row};
 use crate::orders::book_of;
@@ -116,7 +116,7 @@ fn positions(lists: &Worklists, tag: &str, only_short: bool, window: Window) -> 
 }
 
 fn verbs(viewer: &Viewer) -> impl Iterator<Item = Verb> {
-    [Verb::link("New order", "/orders/new"), Verb::link("New customer", "/accounts/new")]
+    [Verb::link("New subscription", super::subscription_state::PATH), Verb::link("New customer", "/accounts/new")]
         .into_iter()
         .filter(|_| viewer.is_operator())
 }
@@ -180,6 +180,7 @@ pub async fn overview(State(app): State<Arc<App>>, Extension(viewer): Extension<
         for warning in warnings.await? {
             shell = shell.part(Some(web::cell::prose(&warning).class("warning line")));
         }
+        shell = hosting::warn(&app, &viewer, shell).await?;
     }
     let more =
         [(short.total, "/accounts?show=short"), (silent.total, "/servers?show=silent"), (ending.total, "/renewals")];

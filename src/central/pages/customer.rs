@@ -1,13 +1,16 @@
 //! The page of one customer. It has the first rows of each list; a long list also has a page of its own.
 
 use super::accounts::customer;
-use super::{Answer, App, Viewer, account_forms, accounts, connect, not_found, orders, registrations, servers};
+use super::advanced::Advanced;
+use super::{
+    Answer, App, Viewer, account_forms, accounts, connect, hosting, not_found, orders, registrations, servers,
+};
 use crate::customers::{AccountRow, Customer, customer_history, show_customer};
+use crate::hosting::hosting_cluster;
 use axum::Extension;
 use axum::extract::{Path, State};
 use axum::http::Uri;
 use axum::response::Response;
-use input::shell::word;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use web::cell::{Cell, coverage, link};
@@ -93,21 +96,22 @@ fn order_lines(of: &Customer, viewer: &Viewer) -> List {
     let rows = lines.map(|(order, line)| {
         let head =
             cells![link(&order.id, orders::page_of(&order.id)).below(order.reference.as_ref()), &order.virtual_account];
-        let verbs = orders::verbs(order, Some(line)).into_iter().filter(|_| viewer.is_operator());
-        Row::new([head, orders::line_cells(line)].concat(), verbs)
+        let verbs = viewer.is_operator().then(|| orders::steps(order, Some(line))).into_iter().flatten();
+        Row::new([head, orders::line_cells(line)].concat(), verbs.map(|(text, to)| Verb::link(text, to)))
     });
     let columns = [&[column("Order"), place_column(of)], orders::LINE].concat();
     List { title: "Orders", empty: "No orders yet.", columns, rows: rows.collect() }
 }
 
-fn sites(of: &Customer, viewer: &Viewer) -> List {
+/// `hosting` is the ID of the hosting cluster.
+fn sites(of: &Customer, viewer: &Viewer, hosting: Option<&String>) -> List {
     let bound: BTreeMap<_, _> = of.servers.iter().map(|server| (&server.virtual_account, server)).collect();
     let rows = of.accounts.iter().map(|account| {
         let va = name_of(account);
         let verb =
             |text, path| viewer.is_operator().then(|| Verb::link(text, href(path, [("smart", &*of.name), ("va", va)])));
         let verbs = [
-            verb("New code", "/accounts/new"),
+            verb("Invite", "/accounts/new"),
             verb("Offline terms", "/customer/offline"),
             verb("Rename", "/customer/rename"),
             verb("Move", "/customer/move"),
@@ -117,12 +121,15 @@ fn sites(of: &Customer, viewer: &Viewer) -> List {
         let Some(server) = bound.get(&account.virtual_account) else {
             return Row::new(
                 cells![va, Badge(Tone::Plain, "No server"), "", "", ""],
-                verbs.chain(verb("Host", "/customer/host")),
+                verbs.chain(verb("Host", hosting::CUSTOMER)),
             );
         };
-        let name = Cell::from(&server.server).class("mono").below(server.account.as_ref());
+        let is_hosted = hosting == Some(&server.server);
+        let name = if is_hosted { Cell::from("Hosted") } else { Cell::from(&server.server).class("mono") };
+        let name = name.below(server.account.as_ref());
+        let connection = if is_hosted { verb("Connection string", hosting::CUSTOMER) } else { None };
         let cells = cells![va, servers::status(server, viewer.now), Time(server.heard()), server.instances, name];
-        Row::new(cells, verbs.chain(servers::verbs(server, viewer)))
+        Row::new(cells, connection.into_iter().chain(verbs).chain(servers::verbs(server, viewer)))
     });
     let columns = vec![
         column("Virtual Account"),
@@ -135,12 +142,14 @@ fn sites(of: &Customer, viewer: &Viewer) -> List {
 }
 
 async fn lists(app: &App, viewer: &Viewer, of: &Customer) -> Result<Vec<List>, Response> {
-    let mut lists = vec![licenses(of, viewer), order_lines(of, viewer), sites(of, viewer)];
+    let cluster = app.read(viewer, |snapshot, _| hosting_cluster(snapshot)).await?;
+    let hosting = cluster.and_then(|cluster| cluster.server);
+    let mut lists = vec![licenses(of, viewer), order_lines(of, viewer), sites(of, viewer, hosting.as_ref())];
     if viewer.is_operator() {
         let rows = of.registrations.iter().cloned().map(registrations::row).collect();
         lists.push(List {
-            title: "Codes",
-            empty: "No registration codes.",
+            title: "Invitations",
+            empty: "No invitations.",
             columns: registrations::COLUMNS.into(),
             rows,
         });
@@ -152,7 +161,7 @@ async fn lists(app: &App, viewer: &Viewer, of: &Customer) -> Result<Vec<List>, R
     let all = app.read(viewer, move |snapshot, caller| customer_history(snapshot, caller, &name, snapshot.now)).await?;
     let rows = all.into_iter().map(|one| {
         let order = one.order.map(|id| link(&id, orders::page_of(&id)));
-        cells![Time(one.at), Cell::from(order).and(one.what), one.actor].into()
+        cells![Time(one.at), Cell::from(order).and(web::words::rules(&one.what)), one.actor].into()
     });
     let columns = vec![column("Time"), sentences("What"), column("By")];
     lists.push(List { title: "History", empty: "Nothing yet.", columns, rows: rows.collect() });
@@ -168,6 +177,14 @@ fn summary(of: &Customer) -> String {
     format!("{state}. Customer since {}, with the ID {}.", of.created.day(), of.id)
 }
 
+/// How a customer with one site and no server gets one. Several sites have these actions in their rows.
+fn next_step(of: &Customer) -> Option<Cell> {
+    let ([only], []) = (&of.accounts[..], &of.servers[..]) else { return None };
+    let step = |text: &str, path| link(text, href(path, [("smart", &*of.name), ("va", name_of(only))]));
+    let steps = [step("Create an invitation", "/accounts/new"), step("host it on your cluster", hosting::CUSTOMER)];
+    Some(Cell::from("This customer has no server yet.").and(Cell::joined(steps, ", or ")).class("line"))
+}
+
 pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
     let found = named(&app, &viewer, &query(&uri, "name")).await?;
     let verbs = [
@@ -178,8 +195,15 @@ pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<View
         ("Rename", "/customer/rename"),
         ("Edit details", "/customer/details"),
     ];
-    let verbs = verbs.map(|(text, path)| Verb::link(text, href(path, [("smart", &*found.name)])));
+    let verbs = verbs.map(|(text, path)| {
+        let form = if path == "/users" { "#form-new-user" } else { "" };
+        Verb::link(text, href(path, [("smart", &*found.name)]) + form)
+    });
     let mut shell = viewer.shell("/customers", &found.name).lead(summary(&found));
+    if viewer.is_operator() {
+        shell = hosting::warn_of(&app, &viewer, shell, &found.name).await?;
+        shell = shell.part(next_step(&found));
+    }
     shell.crumb = link("Customers", "/customers");
     let details = account_forms::details(&app, &viewer, &found.name).await?;
     let facts = [("External ID", details.external_id), ("Contact", details.contact)];
@@ -193,11 +217,10 @@ pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<View
         shell =
             shell.heading(title).table(Table::small(&columns, rows.into_iter().take(SHOWN)).empty(empty)).part(more);
     }
-    let code =
-        if viewer.is_operator() { "Create one with \"New code\" under Servers." } else { "Ask the vendor for one." };
-    let says = format!("A server needs the vendor string and a registration code. {code}");
+    let says = "A server shows this fingerprint when it connects with an invitation from the vendor.".into();
+    let values = Copies { title: "Central", says, values: connect::values(&app, &viewer).await? };
     shell = shell
-        .part(Some(Copies { title: "Connect a server", says, values: connect::values(&app) }))
+        .part(Some(Advanced { title: "Address and fingerprint of central", part: values }))
         .part(Some(connect::root_link()));
     Ok(shell.verbs(verbs.into_iter().filter(|_| viewer.is_operator())).page())
 }
@@ -209,23 +232,11 @@ pub async fn list(
     uri: Uri,
 ) -> Answer {
     let lists = lists(&app, &viewer, &named(&app, &viewer, &name).await?).await?;
-    let list = lists.into_iter().find(|list| list.title.eq_ignore_ascii_case(&part)).ok_or_else(not_found)?;
+    // The released path of this list.
+    let part = if part == "codes" { "invitations" } else { &part };
+    let list = lists.into_iter().find(|list| list.title.eq_ignore_ascii_case(part)).ok_or_else(not_found)?;
     let table = Table::of(&Asked::read(&uri), &list.columns, list.rows).search("Any column").empty(list.empty);
     let mut shell = viewer.shell("/customers", list.title);
     shell.crumb = customer(&name, &name);
     Ok(shell.table(table.counting_all()).page())
-}
-
-/// Central has no rights on any cluster, so an administrator of the cluster runs this step.
-pub async fn host(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
-    let (found, va) = (named(&app, viewer.operator()?, &query(&uri, "smart")).await?, query(&uri, "va"));
-    found.accounts.iter().find(|account| name_of(account) == va).ok_or_else(not_found)?;
-    let (smart, va, dir) = (word(&found.name), word(&va), word(app.shared.service.dir.display()));
-    let command = format!("licraft central host --smart-account={smart} --virtual-account={va} --dir {dir}");
-    let says = "This command creates an account on your cluster and prints the command that registers a product. If \
-                the cluster runs on other hosts, add --endpoint, --identity and --cluster-ca.";
-    let mut shell = viewer.shell("/customers", "Host this customer").lead("For a customer without a server.");
-    shell.crumb = customer(&found.name, &found.name);
-    let values = vec![("command", "Command", command)];
-    Ok(shell.part(Some(Copies { title: "Run this on the central host", says: says.into(), values })).page())
 }

@@ -164,9 +164,9 @@ async fn check(app: &App, viewer: &Viewer, upload: &Upload, answers: &[String], 
     let unread = (!report.unread_columns.is_empty())
         .then(|| next("Read more columns", "Check again", unread(&report)).folded(true));
     let shell = if !report.errors.is_empty() {
-        errors(shell, &report).form(file_form("The corrected file")).form(unread)
+        errors(shell, &report).heading("The corrected file").form(file_form("")).form(unread)
     } else if report.is_refused() {
-        shell.form(next("Questions", "Continue", questions(&report)).cancel(HREF))
+        shell.heading("Questions").form(next("", "Continue", questions(&report)).cancel(HREF))
     } else if report.has_news() {
         let shell = shell.form(next("", "Import now", vec![hidden("confirmed", "yes")]).cancel(HREF));
         preview(shell, *report).form(unread)

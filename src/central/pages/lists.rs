@@ -41,7 +41,7 @@ fn show(shell: Shell, uri: &Uri, columns: [&'static str; 3], rows: Vec<Row>) -> 
     let rows = rows
         .into_iter()
         .filter(|row| period.contains(&row.time.0))
-        .map(|row| cells![row.time, row.who, row.what, row.about]);
+        .map(|row| cells![row.time, row.who, row.what, web::words::rules(&row.about)]);
     page(shell, Table::of(&asked, &layout(columns), rows))
 }
 

@@ -6,6 +6,7 @@
 
 mod account_forms;
 mod accounts;
+mod advanced;
 mod catalog;
 mod connect;
 mod customer;
@@ -13,6 +14,7 @@ mod customers;
 mod directory;
 mod files;
 mod guard;
+mod hosting;
 mod import;
 mod lists;
 mod new_customer;
@@ -128,7 +130,8 @@ impl Viewer {
             ("/catalog", "Catalog", "box"),
             ("/import", "Import", "sheet"),
             ("/old-licenses", "Legacy Licenses", "arrows"),
-            ("/registrations", "Registrations", "mail"),
+            ("/registrations", "Invitations", "mail"),
+            (hosting::HREF, "Hosting", "servers"),
             ("/users", "Users", "person"),
             ("/tokens", "Tokens", "code"),
             ("/webhooks", "Webhooks", "globe"),
@@ -264,7 +267,7 @@ pub fn router(shared: Shared, clock: Clock, tasks: &mut JoinSet<()>) -> Router {
         .route("/search", get(search::show))
         .route(connect::ROOT_FILE, get(connect::root_file))
         .merge(account_forms::routes())
-        .route("/customer/host", get(customer::host))
+        .merge(hosting::routes())
         .route("/customer/~{name}/{list}", get(customer::list))
         .route("/catalog", get(catalog::show))
         .route("/catalog/~{tag}", get(catalog::one))

@@ -1,31 +1,30 @@
-//! New customers with their registration codes.
+//! New customers with their invitations.
 
 use super::account_forms::{detail_fields, entered_details};
+use super::advanced::Advanced;
 use super::customer::{named, page_of};
-use super::{Answer, App, Viewer, connect, entered};
-use crate::api::{AdminRequest, CustomerRequest, Request};
+use super::{Answer, App, Viewer, connect, entered, subscription_state, unexpected};
+use crate::api::{AdminRequest, CustomerRequest, InvitationRequest, Reply, Request};
+use crate::servers::{NewInvitation, Site};
 use crate::store::CustomerDetails;
 use axum::Extension;
 use axum::extract::State;
 use axum::http::Uri;
-use documents::Digest;
-use pki::registration::RegistrationCode;
+use documents::Invitation;
 use std::sync::Arc;
+use web::cell::prose;
 use web::fields::{Entered, Fields, field};
 use web::form::{Form, query};
 use web::list::href;
 use web::shell::Copies;
 use web::table::Verb;
 
-/// How long a registration code from this page is valid.
-const CODE_DAYS: u64 = 30;
-
 fn customer_page(viewer: &Viewer, uri: &Uri, entered: Entered) -> Answer {
     let [smart, va] = ["smart", "va"].map(|name| query(uri, name));
     let (title, back, va) = match (smart.as_str(), va.as_str()) {
         ("", _) => ("New customer", "/customers".into(), "Default"),
         (_, "") => ("New virtual account", page_of(&smart), ""),
-        (_, va) => ("New code", page_of(&smart), va),
+        (_, va) => ("New invitation", page_of(&smart), va),
     };
     let fields = [
         field("smart", "Smart account")
@@ -37,12 +36,12 @@ fn customer_page(viewer: &Viewer, uri: &Uri, entered: Entered) -> Answer {
             .about("virtual account")
             .value(va)
             .required()
-            .hint("A site or a department. One on-prem account can use it."),
+            .hint("A site or a department. It has at most one server."),
     ];
     let details = detail_fields(CustomerDetails::default()).into_iter().filter(|_| smart.is_empty());
     let form = Fields::new("", "", "Create", fields.into_iter().chain(details)).says(
-        "This creates a registration code for the customer's server. If the accounts already exist, only a new \
-         code is created.",
+        "This creates an invitation for the customer's server. If the accounts already exist, only a new \
+         invitation is created.",
     );
     Ok(viewer.operator()?.shell("/customers", title).entered(entered).form(form.cancel(&back)).page())
 }
@@ -57,7 +56,7 @@ pub async fn customer(
     uri: Uri,
     form: Form,
 ) -> Answer {
-    let ([smart, va], code) = (["smart", "va"].map(|name| form.text(name)), RegistrationCode::generate());
+    let [smart, va] = ["smart", "va"].map(|name| form.text(name));
     // If this fails for another reason than a new name, so does the next request.
     let found = named(&app, viewer.operator()?, &smart).await.unwrap_or_default();
     let known = found.accounts.iter().any(|row| row.virtual_account.as_ref() == Some(&va));
@@ -68,31 +67,34 @@ pub async fn customer(
     } else {
         (!known).then(|| AdminRequest::CreateAccount { smart_account: smart.clone(), virtual_accounts }.into())
     };
-    let register = AdminRequest::CreateRegistration {
-        smart_account: smart.clone(),
-        virtual_account: va.clone(),
-        id: code.name(),
-        key: Digest(code.key().0),
-        days: CODE_DAYS,
-    };
-    for request in create.into_iter().chain([register.into()]) {
-        if let Err(problem) = app.shared.request(viewer.caller(), request).await {
-            return customer_page(&viewer, &uri, entered(form, problem));
-        }
+    if let Some(create) = create
+        && let Err(problem) = app.shared.request(viewer.caller(), create).await
+    {
+        return customer_page(&viewer, &uri, entered(form, problem));
     }
+    let new = NewInvitation { site: Site::named(smart.clone(), Some(va.clone())), days: None };
+    let invited = match app.shared.request(viewer.caller(), InvitationRequest::Create(new).into()).await {
+        Ok(Reply::Invitation(Some(invited))) => invited,
+        Ok(_) => return Err(unexpected()),
+        Err(problem) => return customer_page(&viewer, &uri, entered(form, problem)),
+    };
     let shell = viewer.shell("/customers", &smart).verbs([
-        Verb::link("New order", href("/orders/new", [("smart", &*smart), ("va", &va)])),
+        Verb::link("New subscription", href(subscription_state::PATH, [("smart", &*smart), ("va", &va)])),
         Verb::link("Show customer", page_of(&smart)),
     ]);
-    let says = format!("Send them to the customer. The code is valid for {CODE_DAYS} days, and is not shown again.");
+    let code = invited.invitation.parse::<Invitation>().map_err(|_| unexpected())?.code;
     let mut values = vec![
         ("smart", "Smart account", smart),
         ("va", "Virtual account", va),
         ("code", "Registration code", code.to_string()),
     ];
-    values.extend(connect::values(&app));
+    values.extend(connect::values(&app, &viewer).await?);
+    let says = "A server before release 0.6.0 needs these parts of the invitation instead.".into();
+    let parts = Copies { title: "Values for the customer", says, values };
     Ok(shell
-        .part(Some(Copies { title: "Values for the customer", says, values }))
+        .part(invited.warning.as_deref().map(|warning| prose(warning).class("warning line")))
+        .part(Some(connect::invitation(&invited)))
+        .part(Some(Advanced { title: "For an older server", part: parts }))
         .part(Some(connect::root_link()))
         .page())
 }

@@ -57,8 +57,8 @@ async fn catalog(app: &App, viewer: &Viewer, uri: &Uri, entered: Entered) -> Ans
         .lead("The licenses that customers receive when they convert a legacy license.")
         .entered(entered);
     Ok(shell
-        .table(table.search("Legacy license or status").empty("No legacy licenses yet."))
         .form(Fields::new("Add a legacy license", HREF, "Save", fields))
+        .table(table.search("Legacy license or status").empty("No legacy licenses yet."))
         .page())
 }
 

@@ -29,11 +29,13 @@ fn row(effect: &Effect, previous: Option<&Effect>) -> Option<Vec<Cell>> {
 pub fn page(mut shell: Shell, preview: &OrderReply, form: Fields, now: Millis) -> Response {
     shell.crumb = customer::place(&preview.order.smart_account, &preview.order.virtual_account);
     // The other lines say what the table does.
-    shell = shell.lead(preview.done.lines().next());
+    shell = shell.lead(preview.done.lines().next().map(web::words::rules));
     if let Some(quote) = &preview.quote {
         for warning in &quote.warnings {
             shell = shell.part(Some(
-                Cell::from(Badge(Tone::Warn, "Warning")).and(web::cell::linked(warning, &[])).class("caution"),
+                Cell::from(Badge(Tone::Warn, "Warning"))
+                    .and(web::cell::linked(&web::words::rules(warning), &[]))
+                    .class("caution"),
             ));
         }
         let changes = quote.effects.iter().filter(|one| one.before != one.after || one.rules_before != one.rules_after);

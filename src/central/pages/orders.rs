@@ -1,9 +1,11 @@
 //! The order book, and the page of one order.
 
 use super::accounts::customer;
-use super::{Answer, App, Viewer, subscription_state, subscriptions};
+use super::advanced::Advanced;
+use super::{Answer, App, Viewer, connect, subscription_state, subscriptions};
 use crate::caller::Caller;
 use crate::orders::{FindOrders, LineRow, OrderReply, OrderRow, list_order_lines, order_book, show_order};
+use crate::servers::invitation_of_sale;
 use crate::store::{Page, Snapshot, WithDetails};
 use axum::Extension;
 use axum::extract::State;
@@ -14,7 +16,7 @@ use web::cell::{Cell, link};
 use web::cells;
 use web::form::query;
 use web::list::{Asked, href};
-use web::shell::Shell;
+use web::shell::{Facts, Shell};
 use web::table::{Column, Row, Table, Verb, column, numbers, sentences};
 use web::view::{Badge, Time, Tone};
 
@@ -119,37 +121,53 @@ pub async fn named(app: &App, viewer: &Viewer, uri: &Uri) -> Result<OrderReply, 
     Ok(*app.read(viewer, move |snapshot, caller| show_order(snapshot, caller, &name, snapshot.now)).await?)
 }
 
-/// What an operator can do with one line, or with all.
-pub fn verbs(order: &OrderRow, line: Option<&LineRow>) -> Vec<Verb> {
+/// What an operator can do with one line, or with all: texts with their pages.
+pub fn steps(order: &OrderRow, line: Option<&LineRow>) -> impl Iterator<Item = (&'static str, String)> {
     let lines = line.map_or(&order.lines[..], std::slice::from_ref);
     let number = line.map(|line| line.line.to_string()).unwrap_or_default();
     let open = lines.iter().any(LineRow::is_open);
     let renewable = lines.iter().any(|line| line.last_day.is_some() && line.cancelled_from.is_none());
     let all = [(renewable, "Renew", "renew"), (open, "Change", "change"), (open, "Cancel licenses", "cancel")];
-    let to = |verb| href(&format!("/orders/{verb}"), [("order", order.id.as_str()), ("line", &number)]);
-    all.into_iter().filter(|(offered, ..)| *offered).map(|(_, text, verb)| Verb::link(text, to(verb))).collect()
+    let to = move |verb| href(&format!("/orders/{verb}"), [("order", order.id.as_str()), ("line", &number)]);
+    all.into_iter().filter(|(offered, ..)| *offered).map(move |(_, text, verb)| (text, to(verb)))
 }
 
 pub async fn one(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
     let OrderReply { order, holdings, renewals, .. } = named(&app, &viewer, &uri).await?;
     let offered = viewer.is_operator() && !holdings.is_empty();
-    let lines = order.lines.iter().map(|line| {
-        let cells = [cells![line.line.to_string()], line_cells(line)].concat();
-        Row::new(cells, verbs(&order, Some(line)).into_iter().filter(|_| offered && order.lines.len() > 1))
-    });
+    let subscription = subscriptions::named(&app, &viewer, &uri).await?;
+    let invited = match order.virtual_account_id {
+        Some(account) if offered => {
+            let id = order.id.clone();
+            app.read(&viewer, move |snapshot, _| invitation_of_sale(snapshot, account, &id)).await?
+        }
+        _ => None,
+    };
+    let lines = order.lines.iter().map(|line| [cells![line.line.to_string()], line_cells(line)].concat());
     let has = holdings.iter().map(|has| {
         let next = has.next_change.map(|next| next.to_string());
         cells![Cell::from(&has.name).below(&has.tag), has.today, next, web::words::rules(&has.rules.join("; "))]
     });
     let has = Table::small(&[column("License"), numbers("Today"), column("Next Change"), sentences("Policy")], has);
     let history = order.history.iter().rev();
-    let history = history.map(|event| cells![Time(event.at), &event.actor, event.reference.as_ref(), &event.what]);
+    let history = history
+        .map(|event| cells![Time(event.at), &event.actor, event.reference.as_ref(), web::words::rules(&event.what)]);
     let mut shell = viewer
         .shell("/orders", &format!("Order {}", order.id))
         .lead(customer_of(&order).and(order.reference.as_ref().map(|reference| format!("· Reference {reference}"))))
-        .verbs(verbs(&order, None).into_iter().filter(|_| offered))
+        .part(invited.as_ref().map(connect::invitation))
         .table(Table::small(&[&[column("Line")], LINE].concat(), lines));
-    shell = subscriptions::section(shell, &subscriptions::named(&app, &viewer, &uri).await?, offered);
+    shell = subscriptions::section(shell, &subscription);
+    if offered {
+        let of_order = steps(&order, None).map(|(text, to)| link(text, to));
+        let steps = Facts(vec![
+            ("This order only", Cell::joined(of_order, " · ")),
+            ("With all renewals", subscriptions::single_steps(&subscription)),
+        ]);
+        shell = shell
+            .verbs(subscriptions::verbs(&subscription))
+            .part(Some(Advanced { title: "Single steps", part: steps }));
+    }
     if !renewals.is_empty() {
         shell = shell.heading("Renewals").table(table_of(renewals));
     }

@@ -113,7 +113,7 @@ async fn users(app: &App, viewer: &Viewer, shell: Shell, uri: &Uri) -> Answer {
     let columns = ["User", "Access", "Sign-in", "Second Factor", "Created"].map(column);
     let table = Table::of(&Asked::read(uri), &columns, all.iter().map(|user| user_row(user, viewer)));
     let fields = [field("name", "Name").about("user").required()].into_iter().chain(access_fields(uri, &[]));
-    let form = Fields::new("New user", USERS, "Create", fields).folded(query(uri, "smart").is_empty());
+    let form = Fields::new("New user", USERS, "Create", fields);
     Ok(shell.form(form).table(table.search("Search users")).page())
 }
 
@@ -182,7 +182,7 @@ async fn tokens(app: &App, viewer: &Viewer, shell: Shell, uri: &Uri) -> Answer {
     let table =
         Table::of(&Asked::read(uri), &["Token", "Access", "Created", "Created By"].map(column), all.iter().map(row));
     let fields = [field("description", "Description").required()].into_iter().chain(access_fields(uri, &[BILLING]));
-    let form = Fields::new("New token", TOKENS, "Create", fields).folded(!all.is_empty());
+    let form = Fields::new("New token", TOKENS, "Create", fields);
     let shell = shell.lead("Tokens give your billing system or other software access to the REST API.");
     Ok(shell.form(form).table(table.search("Search tokens").empty("No tokens yet.")).page())
 }

@@ -1,4 +1,4 @@
-//! Registration codes, and accounts that wait for approval.
+//! Invitations, and accounts that wait for approval.
 
 use super::accounts::customer;
 use super::servers::Action;
@@ -22,10 +22,10 @@ pub const COLUMNS: &[Column] =
 pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
     let list = |snapshot: &Snapshot, _: &Caller, window| list_registrations(snapshot, None, window);
     let table = app.table(viewer.operator()?, &Asked::read(&uri), (COLUMNS, ""), list, row).await?;
-    let table = table.search("ID or account").empty("No registrations yet.").counting_all();
+    let table = table.search("ID or account").empty("No invitations yet.").counting_all();
     Ok(viewer
-        .shell("/registrations", "Registrations")
-        .verbs([Verb::link("New code", "/accounts/new")])
+        .shell("/registrations", "Invitations")
+        .verbs([Verb::link("New invitation", "/accounts/new")])
         .table(table)
         .page())
 }

@@ -21,13 +21,13 @@ use web::table::{Column, Row, Verb, column, numbers};
 use web::view::{Badge, MaybeTime, Time, Tone, problem};
 
 pub const COLUMNS: &[Column] = &[
-    column("Server"),
-    column("Status"),
-    column("Account"),
     column("Customer"),
+    column("Status"),
     numbers("Instances"),
     column("Last Synchronization"),
     column("Last Contact"),
+    column("Account").detail(),
+    column("Server").detail(),
 ];
 
 pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
@@ -41,7 +41,8 @@ pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<View
         };
         app.table(&viewer, &asked, (COLUMNS, ""), list, |server| row(server, &viewer)).await?
     };
-    let table = table.search("Server or account").choice("show", "Any status", [("silent", "Overdue or contested")]);
+    let table =
+        table.search("Customer, account or server").choice("show", "Any status", [("silent", "Overdue or contested")]);
     Ok(viewer.shell("/servers", "Servers").table(table.empty("No servers yet.").counting_all()).page())
 }
 
@@ -74,13 +75,13 @@ pub fn row(ListedServer { row, awaits_resume }: ListedServer, viewer: &Viewer) -
     let (status, verbs) = (status(&row, viewer.now), verbs(&row, viewer));
     let place = row.smart_account.zip(row.virtual_account).map(|(smart, va)| customer(format!("{smart}/{va}"), &smart));
     let cells = cells![
-        Cell::from(&row.server).class("mono"),
+        place.unwrap_or_else(|| "No customer".into()),
         Cell::from(status).below(awaits_resume.then(|| web::cell::prose(RESUME))),
-        row.account,
-        place,
         row.instances,
         MaybeTime(row.synchronized),
-        Time(row.last_contact)
+        Time(row.last_contact),
+        row.account,
+        Cell::from(&row.server).class("mono")
     ];
     Row::new(cells, verbs)
 }

@@ -35,7 +35,7 @@ fn buyer_fields(existing: Option<&Subscription>, uri: &Uri) -> Vec<Field> {
         field("smart", "Customer name").about("smart account").value(query(uri, "smart")),
         field("customer", "External ID")
             .hint("The customer's ID in your billing system. A new ID creates the customer. Leave empty for an existing name."),
-        field("va", "Virtual account").about("virtual account").hint("Needed only if the customer has several."),
+        field("va", "Virtual account").about("virtual account").value(query(uri, "va")).hint("Needed only if the customer has several."),
     ]
 }
 

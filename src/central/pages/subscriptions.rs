@@ -17,6 +17,7 @@ use web::fields::{Field, Fields, field};
 use web::form::{Form, query};
 use web::list::href;
 use web::shell::Shell;
+use web::table::Verb;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Action {
@@ -155,16 +156,27 @@ pub async fn named(app: &App, viewer: &Viewer, uri: &Uri) -> Result<Subscription
     Ok((*app.read(viewer, move |snapshot, caller| show_subscription(snapshot, caller, &name)).await?).into())
 }
 
-/// Adds the status of a subscription, with what an operator can do.
-pub fn section(shell: Shell, of: &Subscription, offers_actions: bool) -> Shell {
-    let actions = Action::ALL.into_iter().filter(|action| offers_actions && action.is_offered(of));
-    let links = actions.map(|action| link(action.button(), href(action.path(), [("order", of.id.as_str())])));
-    let actions = offers_actions.then(|| ("Single steps", Cell::joined(links, " · ")));
-    let edit =
-        offers_actions.then(|| link("Edit subscription", href(subscription_state::PATH, [("order", of.id.as_str())])));
+fn page_for(path: &str, of: &Subscription) -> String {
+    href(path, [("order", of.id.as_str())])
+}
+
+/// The two buttons of an order's page. The whole state covers a renewal and a suspension too.
+pub fn verbs(of: &Subscription) -> impl Iterator<Item = Verb> {
+    let edit = Verb::link("Edit subscription", page_for(subscription_state::PATH, of));
+    let cancel = Action::Cancel;
+    [edit].into_iter().chain(cancel.is_offered(of).then(|| Verb::link(cancel.button(), page_for(cancel.path(), of))))
+}
+
+/// Links to the actions that have no button.
+pub fn single_steps(of: &Subscription) -> Cell {
+    let actions = Action::ALL.into_iter().filter(|action| *action != Action::Cancel && action.is_offered(of));
+    Cell::joined(actions.map(|action| link(action.button(), page_for(action.path(), of))), " · ")
+}
+
+/// Adds the status of a subscription.
+pub fn section(shell: Shell, of: &Subscription) -> Shell {
     let stops = of.holdings.iter().filter_map(|has| Some(Cell::from(format!("{} on {}", has.tag, has.products_stop?))));
     let stops: Vec<_> = stops.collect();
     let stops = (!stops.is_empty()).then(|| ("Products stop", Cell::joined(stops, " · ")));
-    let status = ("Status", Cell::from(of.to_string()).and(edit));
-    shell.heading("Subscription").facts([status].into_iter().chain(stops).chain(actions))
+    shell.heading("Subscription").facts([("Status", Cell::from(of.to_string()))].into_iter().chain(stops))
 }

@@ -60,9 +60,9 @@ async fn list(app: &App, viewer: &Viewer, shell: Shell) -> Answer {
             .checkboxes(EVENT_KINDS.iter().map(|kind| (kind, kind)))
             .hint("Select none to receive all events."),
     ];
-    let form = Fields::new("Add a webhook", HREF, "Add", fields).folded(!all.is_empty());
+    let form = Fields::new("Add a webhook", HREF, "Add", fields);
     let columns = [column("Webhook"), sentences("Status"), sentences("Events"), column("Last Delivery")];
-    Ok(shell.table(Table::small(&columns, all.into_iter().map(row)).empty("No webhooks yet.")).form(form).page())
+    Ok(shell.form(form).table(Table::small(&columns, all.into_iter().map(row)).empty("No webhooks yet.")).page())
 }
 
 /// Shows the list with the result of a request.

@@ -79,6 +79,19 @@ impl Call {
         Self { key: None, ..self }
     }
 
+    /// For a request that is safe to repeat, and that commits in several steps.
+    pub fn repeatable(self) -> Result<Self, Problem> {
+        if !self.expected.is_empty() {
+            return Err(invalid("this call does not support If-Match; leave it out"));
+        }
+        Ok(self.without_key())
+    }
+
+    /// Another call of the same caller, without the headers of this one.
+    pub fn follow_up(&self) -> Self {
+        Self { key: None, expected: Vec::new(), ..self.clone() }
+    }
+
     fn check_role(&self, request: &Request) -> Result<(), Problem> {
         if self.billing && !request.plan().access.allows_billing() {
             let message = "a billing token manages only customers and orders; use the token of an operator";
@@ -144,6 +157,7 @@ pub fn body(reply: &Reply) -> Value {
         Reply::Customer(CustomerReply::Added(customer)) => json!({ "customer": customer }),
         Reply::Customer(reply) => json!(reply),
         Reply::EventFeed(events) => json!({ "events": events }),
+        Reply::Invitation(_) | Reply::Hosting(_) | Reply::Hosted(_) => json!(reply),
         Reply::Admin(AdminReply::Shop(ShopReply::Code { id, code })) => json!({ "id": id, "code": code }),
         Reply::Admin(AdminReply::Shop(reply)) => json!(reply),
         Reply::Admin(AdminReply::Sales(reply)) => json!(reply),

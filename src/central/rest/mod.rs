@@ -4,6 +4,7 @@
 mod call;
 mod customers;
 mod events;
+mod hosting;
 mod licenses;
 mod list;
 mod openapi;
@@ -39,8 +40,16 @@ fn at(path: &str) -> String {
     format!("{BASE}{path}")
 }
 
-fn groups() -> [Group; 6] {
-    [customers::group(), orders::group(), orders::subscriptions(), licenses::group(), servers::group(), events::group()]
+fn groups() -> [Group; 7] {
+    [
+        customers::group(),
+        orders::group(),
+        orders::subscriptions(),
+        licenses::group(),
+        servers::group(),
+        hosting::group(),
+        events::group(),
+    ]
 }
 
 /// The routes. All but the description need a token.

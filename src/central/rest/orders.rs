@@ -6,7 +6,7 @@ use super::route::Kind::{IfMatch, Paged, Plain, Tagged};
 use super::route::Presence::{Optional, Required};
 use super::route::{Body, Description, Group, Presence, Route, get, post, put};
 use super::{Named, Wanted, invalid, read};
-use crate::api::{AdminReply, AdminRequest, Reply, Request, SalesRequest};
+use crate::api::{AdminReply, AdminRequest, InvitationRequest, Reply, Request, SalesRequest};
 use crate::customers::RENEWAL_DAYS;
 use crate::orders::{
     Booking, BookingOptions, FindOrders, OrderAction, Subscription, SubscriptionAction, SubscriptionState,
@@ -27,6 +27,9 @@ const BOOKING: &str = "dry_run?:boolean quote? ordered_on?:day";
 const ENDING: &str = "dry_run?:boolean quote? ordered_on?:day final?:boolean";
 const ORDER: &str = "order:Order";
 const SUBSCRIPTION: &str = "subscription:Subscription";
+/// A first sale comes with an invitation.
+const NEW_ORDER: &str = "order:Order invitation?:Invited";
+const NEW_STATE: &str = "subscription:Subscription invitation?:Invited";
 
 pub fn group() -> Group {
     use OrderAction as A;
@@ -34,7 +37,7 @@ pub fn group() -> Group {
         get("/orders", "List changes of licenses", "orders:[Change]")
             .query("smart_account? virtual_account? license?")
             .handle(Paged, changes),
-        post("/orders", "Add an order", ORDER).book(Required, |(), sale| A::Add(sale)),
+        post("/orders", "Add an order", NEW_ORDER).book(Required, |(), sale| A::Add(sale)),
         get("/orders/{order}", "Show an order", ORDER).ask(Tagged, |order| AdminRequest::ShowOrder { order }),
         post("/orders/{order}/renew", "Renew an order", ORDER).book(Required, A::Renew),
         post("/orders/{order}/change", "Change an order", ORDER).query(ENDING).book(Required, A::Change),
@@ -51,7 +54,7 @@ pub fn subscriptions() -> Group {
     use SubscriptionAction as A;
     let routes = vec![
         get("/subscriptions/{subscription}", "Show a subscription", SUBSCRIPTION).handle(Tagged, show_subscription),
-        put("/subscriptions/{subscription}", "Set a subscription", SUBSCRIPTION)
+        put("/subscriptions/{subscription}", "Set a subscription", NEW_STATE)
             .with_booking::<SubscriptionState>(Required)
             .handle(IfMatch, set_subscription),
         post("/subscriptions/{subscription}/renew", "Renew a subscription", SUBSCRIPTION).act(Required, A::Renew),
@@ -84,7 +87,7 @@ impl Description {
         let handler = async move |call: Call, options: Options, path: Named<P>, Sent(sent): Sent| -> Answer {
             let json = if sent.is_empty() && presence == Optional { b"{}" } else { &sent[..] };
             let action = action(path.map_err(invalid)?.0, read_term(json)?);
-            Ok(Json(body(&book(call, options, action).await?)).into_response())
+            book(call, options, action, |reply| body(&reply)).await
         };
         self.with_booking::<B>(presence).handle(IfMatch, handler)
     }
@@ -97,7 +100,7 @@ impl Description {
         let handler = async move |call: Call, options: Options, path: Named<String>, Sent(sent): Sent| -> Answer {
             let request = if sent.is_empty() { B::default() } else { read_term(&sent)? };
             let action = OrderAction::Subscription(path.map_err(invalid)?.0, action(request));
-            Ok(Json(as_subscription(book(call, options, action).await?)).into_response())
+            book(call, options, action, as_subscription).await
         };
         self.with_booking::<B>(presence).handle(IfMatch, handler)
     }
@@ -105,11 +108,24 @@ impl Description {
 
 type Options = Wanted<BookingOptions>;
 
-async fn book(call: Call, options: Options, action: OrderAction) -> Result<Reply, Problem> {
+async fn book(call: Call, options: Options, action: OrderAction, shape: fn(Reply) -> Value) -> Answer {
     let Query(options) = options.map_err(invalid)?;
     // A dry run leaves the key free for the order itself.
     let call = if options.dry_run { call.without_key() } else { call };
-    call.reply(Booking { action, options }).await
+    let booking = Booking { action, options };
+    let (may_invite, follow_up) = (booking.may_invite(), call.follow_up());
+    let reply = call.reply(booking).await?;
+    let of_sale = match &reply {
+        Reply::Admin(AdminReply::Order(sale)) if may_invite => InvitationRequest::of_sale(&sale.order),
+        _ => None,
+    };
+    let mut body = shape(reply);
+    if let Some(request) = of_sale
+        && let Reply::Invitation(Some(invited)) = follow_up.reply(request).await?
+    {
+        body["invitation"] = json!(invited);
+    }
+    Ok(Json(body).into_response())
 }
 
 /// Reads a request that can have a term.
@@ -130,7 +146,7 @@ fn as_subscription(reply: Reply) -> Value {
 
 async fn set_subscription(call: Call, options: Options, path: Named<String>, Sent(sent): Sent) -> Answer {
     let action = OrderAction::Set(path.map_err(invalid)?.0, read(&sent)?);
-    Ok(Json(as_subscription(book(call, options, action).await?)).into_response())
+    book(call, options, action, as_subscription).await
 }
 
 async fn show_subscription(call: Call, path: Named<String>) -> Answer {

@@ -2,9 +2,10 @@
 
 use crate::customers::{Customer, CustomerRow, Renewals};
 use crate::events::{AuditRow, NewWebhook, WebhookRow};
+use crate::hosting::{Hosted, Hosting};
 use crate::import::Report;
 use crate::orders::{CatalogRow, OldLicense, OrderReply, Reach, Subscription};
-use crate::servers::MeterSum;
+use crate::servers::{Invited, MeterSum};
 use crate::store::{CentralEvent, Order};
 use schemars::generate::{Contract, SchemaSettings};
 use schemars::transform::RecursiveTransform;
@@ -31,7 +32,7 @@ macro_rules! responses {
 pub fn all(mut bodies: SchemaGenerator) -> Value {
     let mut responses = responses! {
         OrderReply, Order, MeterSum, OldLicense, CentralEvent, AuditRow, CustomerRow, Customer, CatalogRow, Reach,
-        Renewals, NewWebhook, WebhookRow, Report, Subscription
+        Renewals, NewWebhook, WebhookRow, Report, Subscription, Invited, Hosting, Hosted
     };
     // An order has one schema, in which the fields that lists omit are optional.
     let reply = responses.remove("OrderReply").unwrap_or_default();

@@ -5,7 +5,7 @@ use super::list::List;
 use super::route::Kind::{IfMatch, Once, Paged, Plain};
 use super::route::{Body, DONE, Group, delete, get, patch, post};
 use super::{Named, Wanted, invalid};
-use crate::api::{AdminRequest, ShopRequest};
+use crate::api::{AdminRequest, InvitationRequest, ShopRequest};
 use crate::servers::{list_registrations, list_servers};
 use axum::extract::{Path, Query};
 use axum::http::header;
@@ -19,6 +19,8 @@ const OFFLINE: &str = "/accounts/{smart_account}/virtual-accounts/{virtual_accou
 pub fn group() -> Group {
     use AdminRequest as R;
     let routes = vec![
+        post("/invitations", "Create an invitation", "invitation:Invited")
+            .ask_with(Once, |(), new| InvitationRequest::Create(new)),
         get("/registrations", "List registrations", "registrations:[Registration]").handle(Paged, registrations),
         post("/registrations", "Create a registration code", "id code").ask_with(Once, |(), new: NewRegistration| {
             ShopRequest::AddCode {

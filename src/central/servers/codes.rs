@@ -4,6 +4,7 @@ use crate::refusal::{Result, check_account_name, check_name, refused};
 use crate::store::{Change, Index, Page, Registration, Snapshot, Window};
 use documents::{Digest, RefusalReason};
 use license::Millis;
+use pki::registration::RegistrationCode;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -44,8 +45,36 @@ pub fn create_registration(
     days: u64,
     change: &mut Change,
 ) -> Result<String> {
-    check_name("code", &id)?;
     snapshot.smart_account(smart)?;
+    let code = new_registration(snapshot, (smart, va), id, key, days, change)?;
+    change.batch.put(&Registration::key(&code.id), &code);
+    Ok(format!("With this code, one on-prem account can use {smart}/{va}."))
+}
+
+/// Creates a code for a customer that exists, or that `change` creates.
+pub fn add_code(
+    snapshot: &Snapshot,
+    (smart, va): (&str, &str),
+    days: u64,
+    change: &mut Change,
+) -> Result<(RegistrationCode, Registration)> {
+    let code = RegistrationCode::generate();
+    let registration = new_registration(snapshot, (smart, va), code.name(), Digest(code.key().0), days, change)?;
+    change.batch.put(&Registration::key(&registration.id), &registration);
+    change.audit("registration-create", &format!("{} for {smart}/{va}", code.name()));
+    Ok((code, registration))
+}
+
+/// Makes room for it. The caller stores it.
+fn new_registration(
+    snapshot: &Snapshot,
+    (smart, va): (&str, &str),
+    id: String,
+    key: Digest,
+    days: u64,
+    change: &mut Change,
+) -> Result<Registration> {
+    check_name("code", &id)?;
     check_account_name("virtual account", va)?;
     if days == 0 || days > MAX_DAYS {
         return Err(refused(RefusalReason::Invalid, format!("a code is valid for 1 to {MAX_DAYS} days")));
@@ -64,8 +93,7 @@ pub fn create_registration(
         };
         change.batch.remove(&Registration::key(&oldest.id));
     }
-    let done = format!("With this code, one on-prem account can use {smart}/{va}.");
-    let code = Registration {
+    Ok(Registration {
         id,
         smart_account: smart.to_owned(),
         virtual_account: va.to_owned(),
@@ -75,9 +103,8 @@ pub fn create_registration(
         ends: now.plus(days * Millis::DAY),
         account: None,
         former_names: Vec::new(),
-    };
-    change.batch.put(&Registration::key(&code.id), &code);
-    Ok(done)
+        sale: None,
+    })
 }
 
 /// The registrations of one customer or of all, newest first.
@@ -124,7 +151,7 @@ pub fn withdraw_registrations(
 
 fn find_registration(snapshot: &Snapshot, id: &str) -> Result<Registration> {
     let unknown = || {
-        let message = format!("there is no registration {id:?}; see `licraft central registration list`");
+        let message = format!("there is no registration {id:?}; see `licraft central invitation list`");
         refused(RefusalReason::NotFound, message)
     };
     check_name("registration", id)?;

@@ -59,6 +59,7 @@ pub fn set_offline_terms(
             .put(&ServerRecord::key(&bound.server), &ServerRecord { offline_days, ..snapshot.server(&bound.server)? });
     }
     change.batch.put(&VirtualAccount::key(smart, va), &account);
+    change.redeliver(&account);
     change.audit("offline-terms", &summary);
     Ok(format!("{summary}. Its server gets the new proofs with the next synchronization."))
 }

@@ -115,7 +115,7 @@ fn let_wait(service: &Service, id: String, body: &RegistrationRequest, by: Regis
         change.batch.remove(&Registration::key(&oldest.id));
     }
     let message = format!(
-        "account {} of server {} asks for {}/{}. To allow it, run `licraft central registration approve {id}`",
+        "account {} of server {} asks for {}/{}. To allow it, run `licraft central invitation approve {id}`",
         by.account, by.server, body.smart_account, body.virtual_account
     );
     // Many requests are a flood, and must not replace other events.
@@ -134,6 +134,7 @@ fn let_wait(service: &Service, id: String, body: &RegistrationRequest, by: Regis
         ends,
         account: Some(by),
         former_names: Vec::new(),
+        sale: None,
     };
     change.batch.put(&Registration::key(&waits.id), &waits);
     service.finish(change)

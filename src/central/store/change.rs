@@ -1,13 +1,14 @@
 //! One change of central's records. All its writes are committed together, with its entry in the audit log.
 
 use super::{
-    AccountRecord, Audit, Batch, CentralEvent, CustomerDetails, Meta, Reader, SmartAccount, Snapshot, VirtualAccount,
-    WithDetails,
+    AccountRecord, Audit, Batch, Binding, CentralEvent, CustomerDetails, HostingCluster, Meta, PendingDelivery, Reader,
+    SmartAccount, Snapshot, VirtualAccount, WithDetails,
 };
 use crate::refusal::{Result, check_account_name, check_distinct, refused};
 use documents::{Digest, RefusalReason};
 use license::{AuditEntry, Millis};
 use serde::de::DeserializeOwned;
+use std::collections::BTreeMap;
 
 /// A change that is not yet committed.
 #[derive(Clone)]
@@ -18,11 +19,20 @@ pub struct Change {
     /// Who requested it, for orders and the audit log. Empty for an on-prem server.
     pub actor: String,
     events: Vec<CentralEvent>,
+    /// The virtual accounts whose server needs a new response, by id.
+    outdated: BTreeMap<u64, Binding>,
 }
 
 impl Change {
     pub fn new(meta: Meta, now: Millis, actor: &str) -> Self {
-        Self { batch: Batch::default(), meta, now, actor: actor.to_owned(), events: Vec::new() }
+        Self {
+            batch: Batch::default(),
+            meta,
+            now,
+            actor: actor.to_owned(),
+            events: Vec::new(),
+            outdated: BTreeMap::new(),
+        }
     }
 
     pub fn is_empty(&self) -> bool {
@@ -43,8 +53,30 @@ impl Change {
             }
             self.batch.put(&CentralEvent::key(event.seq), &WithDetails { record: event, details });
         }
+        self.queue_deliveries(before)?;
         self.batch.put(Meta::KEY, &self.meta);
         Ok(self.batch)
+    }
+
+    /// Notes that this change concerns the server of `account`. The hosting cluster then gets it at once.
+    pub fn redeliver(&mut self, account: &VirtualAccount) {
+        self.outdated.extend(account.bound.clone().map(|bound| (account.id, bound)));
+    }
+
+    /// A delivery is committed with its change, so that it survives a restart.
+    fn queue_deliveries(&mut self, before: &Reader) -> Result<()> {
+        if self.outdated.is_empty() {
+            return Ok(());
+        }
+        let Some(cluster) = self.latest::<HostingCluster>(before, HostingCluster::KEY)? else { return Ok(()) };
+        for (id, bound) in std::mem::take(&mut self.outdated).into_iter().filter(|(_, bound)| cluster.hosts(bound)) {
+            let account = self.latest::<AccountRecord>(before, &AccountRecord::key(&bound.server, &bound.account))?;
+            let Some(outdated) = account.map(|account| account.line.response) else { continue };
+            let first = PendingDelivery { virtual_account_id: id, since: self.now, outdated, failure: None };
+            let known = before.get(&PendingDelivery::key(id))?.unwrap_or(first);
+            self.batch.put(&PendingDelivery::key(id), &PendingDelivery { outdated, ..known });
+        }
+        Ok(())
     }
 
     /// A record as this change writes it, or else as it was before.

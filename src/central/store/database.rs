@@ -22,7 +22,7 @@ pub const SEPARATOR: &str = "\0";
 /// Why the store cannot continue. After any error except `Locked` and `Missing`, no change may be acknowledged.
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
-    #[error("{} contains no central store: run `licraft central init --dir {}` first", .0.display(), input::shell::word(.0.display()))]
+    #[error("{} contains no central store: run `licraft central start` first, or, for a central that does not serve, run `licraft central init --dir {}`", .0.display(), input::shell::word(.0.display()))]
     Missing(PathBuf),
     #[error("the central store in {} is in use by another process", .0.display())]
     Locked(PathBuf),

@@ -2,7 +2,7 @@
 
 use super::{CustomerDetails, key};
 use documents::{Der, Digest, LicenseTerms, Life};
-use license::{Directory, DirectoryEntry, Millis, Totp};
+use license::{Directory, DirectoryEntry, Millis, Sealed, Totp};
 use pki::jws::Jwk;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -41,7 +41,7 @@ pub struct Meta {
 impl Meta {
     /// Format 1 had terms in the licenses instead of orders. Format 2 had no indexes, rules on order lines or
     /// billing tokens, and did not encrypt webhook secrets. Format 3 had no suspensions, scheduled renewals, external
-    /// ids or moved sites. Format 4 has the same records as format 5.
+    /// ids or moved sites. Format 4 had no hosting cluster, and kept no code of a first sale.
     pub const FORMAT: u32 = 5;
     pub const KEY: &str = "meta";
 }
@@ -98,6 +98,8 @@ impl VirtualAccount {
     /// The limit for one smart account. Registrations create virtual accounts, so without a limit
     /// strangers could fill the disk.
     pub const MAX: usize = 1_000;
+    /// The name of the first one, unless another is given.
+    pub const DEFAULT: &str = "Default";
 
     pub fn key(smart_account: &str, name: &str) -> String {
         key(&["virtual-account", smart_account, name])
@@ -135,6 +137,19 @@ pub struct Registration {
     /// The names of the smart account and the virtual account before each rename.
     #[serde(default)]
     pub former_names: Vec<(String, String)>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sale: Option<FirstSale>,
+}
+
+/// The order with which a code came. Central keeps this code, so that a repeat of the sale has the same invitation.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct FirstSale {
+    pub order: String,
+    pub code: Sealed,
+}
+
+impl FirstSale {
+    pub const CONTEXT: &str = "registration code of a first sale";
 }
 
 /// The account that has used a code, or waits for approval.

@@ -47,7 +47,7 @@ impl Snapshot {
     /// A caller does not learn whether another customer exists.
     pub fn smart_account_for(&self, caller: &Caller, name: &str) -> Result<SmartAccount> {
         let unknown = || {
-            let message = format!("there is no smart account {name:?}; see `licraft central account list`");
+            let message = format!("there is no smart account {name:?}; see `licraft central customer list`");
             crate::refusal::Refusal { reason: RefusalReason::NotFound, message, field: "smart account" }.into()
         };
         self.get(&SmartAccount::key(name))?.filter(|_| caller.sees(name)).ok_or_else(unknown)
@@ -67,7 +67,7 @@ impl Snapshot {
     pub fn virtual_account(&self, smart: &str, name: &str) -> Result<VirtualAccount> {
         let unknown = || {
             let message =
-                format!("there is no virtual account {smart}/{name}; create it with `licraft central account create`");
+                format!("there is no virtual account {smart}/{name}; create it with `licraft central customer create`");
             refused(RefusalReason::NotFound, message)
         };
         self.get(&VirtualAccount::key(smart, name))?.ok_or_else(unknown)

@@ -105,7 +105,7 @@ fn people_of_both_directories_are_operators_until_they_leave() {
     }
     // Each check uses the token of the one before.
     until("three checks", || lab.read("grants").len() >= 6);
-    browser.open(&lab.at_central("/settings"));
+    browser.open(&lab.at_central("/settings#test-name"));
     browser.fill("#test-name", "bea");
     browser.click("form:has(#test-name) [formaction]");
     browser.until_says("Matching rule");

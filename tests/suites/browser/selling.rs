@@ -1,5 +1,7 @@
 //! The vendor's business by clicks: a new customer up to a licensed product, a renewal, a refund, and hosting.
 
+mod hosting;
+
 use std::process::Command;
 use testkit::demo::{Lab, PASSWORD, PRIMARY};
 use testkit::driver::{Browser, Driver};
@@ -36,12 +38,14 @@ fn asks(lab: &Lab, product: &str, count: u64, expected: &str) {
     assert!(said.contains(expected), "{said}");
 }
 
-/// Returns the registration code, and ends on the page of the customer.
+/// Returns the invitation, and ends on the page of the customer.
 fn wins_customer(vendor: &Browser, name: &str, quantity: &str) -> String {
     step(vendor, &[], "Customers", "By License");
     step(vendor, &[], "New customer", "The name of the customer.");
-    step(vendor, &[("smart", name)], "Create", "Values for the customer");
-    let code = content(vendor, "code");
+    step(vendor, &[("smart", name)], "Create", "Invitation for the customer");
+    assert_eq!(faults_here(vendor, "central-invitation"), [""; 0]);
+    let invitation = content(vendor, "invitation");
+    step(vendor, &[], "Show customer", "This customer has no server yet.");
     step(vendor, &[], "New order", &format!("New order for {name}"));
     vendor.click("#tag option[value=STUDIO]");
     let has = format!("adds {quantity} of STUDIO");
@@ -49,7 +53,12 @@ fn wins_customer(vendor: &Browser, name: &str, quantity: &str) -> String {
     step(vendor, &[("days", "30")], "Continue", &has);
     step(vendor, &[], "Place order", "Customer totals across all orders");
     step(vendor, &[], &format!("{name}/Default"), "No server");
-    code
+    invitation
+}
+
+fn single_step(vendor: &Browser, link: &str, result: &str) {
+    vendor.click("details.advanced > summary");
+    step(vendor, &[], link, result);
 }
 
 #[test]
@@ -57,24 +66,18 @@ fn a_vendor_sells_renews_refunds_and_hosts() {
     let lab = Lab::start();
     lab.central_user("olga", &[]);
     let driver = Driver::new(&lab);
-    let (vendor, buyer) = (&driver.browser(), &lab.administrator(&driver));
+    let vendor = &driver.browser();
     vendor.open(&lab.at_central("/"));
     vendor.sign_in("olga", PASSWORD);
     step(vendor, &[], "Catalog", "The licenses that you sell");
     step(vendor, &[], "New license", "License tag");
     let rules = [("tag", "STUDIO"), ("name", "Studio"), ("versions", "0..99"), ("attributes", "a=1\nb=2")];
     step(vendor, &rules, "Add license", "a=1; b=2");
-    let code = wins_customer(vendor, "North & Co", "5");
+    let invitation = wins_customer(vendor, "North & Co", "5");
 
-    buyer.open(&lab.vip("/accounts/requests"));
-    let values = [("name", "NORTH"), ("smart-account", "North & Co"), ("virtual-account", "Default"), ("code", &code)];
-    step(buyer, &values, "Request account", "Account requested.");
-    step(buyer, &[], "Approve NORTH", "NORTH Active");
-    buyer.open(&lab.vip("/"));
-    step(buyer, &[], "Register a product", "Create token");
-    buyer.with("//form[@method='post']//option[contains(., 'NORTH')]", async |option| option.click().await);
-    step(buyer, &[], "Create token", "Waiting for the first product…");
-    register(&lab, "north", &content(buyer, "line"));
+    let connected = lab.json(PRIMARY, &["connect", &invitation, "--account", "NORTH"]);
+    let connection = connected["connection"].as_str().unwrap();
+    register(&lab, "north", &format!("LICRAFT_CONNECTION='{connection}' licraft agent register"));
     asks(&lab, "north", 3, "Authorized");
     let synchronize = || lab.run(PRIMARY, &["sync", "now", "--account", "NORTH"]);
     synchronize();
@@ -98,7 +101,7 @@ fn a_vendor_sells_renews_refunds_and_hosts() {
     assert_eq!(faults_here(vendor, "central-customer"), [""; 0]);
     vendor.with("//tr[contains(., 'Active')]/th/a", async |order| order.click().await);
     vendor.until_says("Customer totals across all orders");
-    step(vendor, &[], "Cancel licenses", "First day without the licenses");
+    single_step(vendor, "Cancel licenses", "First day without the licenses");
     step(vendor, &[], "Continue", "5 0");
     vendor.says("3 of STUDIO were in use at the last synchronization");
     assert_eq!(faults_here(vendor, "central-refund"), [""; 0]);
@@ -122,32 +125,28 @@ fn a_vendor_sells_renews_refunds_and_hosts() {
 
 /// Starts on the page of an order.
 fn suspends_and_resumes(vendor: &Browser) {
-    step(vendor, &[], "Suspend subscription", "until you resume the subscription");
+    single_step(vendor, "Suspend subscription", "until you resume the subscription");
     assert_eq!(faults_here(vendor, "central-suspend"), [""; 0]);
     step(vendor, &[], "Continue", "5 0");
     step(vendor, &[], "Suspend subscription", "is suspended.");
     assert_eq!(faults_here(vendor, "central-suspended"), [""; 0]);
-    step(vendor, &[], "Resume subscription", "available again");
+    single_step(vendor, "Resume subscription", "available again");
     step(vendor, &[], "Continue", "0 5");
     step(vendor, &[], "Resume subscription", "is active, and ordered until");
 }
 
 fn hosts(lab: &Lab, vendor: &Browser) {
+    step(vendor, &[], "Hosting", "from your own cluster");
+    vendor.press("Set the cluster");
+    let [identity, ca] = hosting::identity(lab, "central", "system-administrator");
+    let cluster = [("endpoints", &*hosting::endpoint()), ("identity", &identity), ("cluster-ca", &ca)];
+    step(vendor, &cluster, "Check and save", "Central hosts customers on");
+    assert_eq!(faults_here(vendor, "central-hosting-cluster"), [""; 0]);
     wins_customer(vendor, "South Ltd", "2");
-    vendor.click("summary[aria-label='Actions for Default']");
-    step(vendor, &[], "Host Default", "Run this on the central host");
-    let command = format!("{} --socket {}", content(vendor, "command"), lab.socket(PRIMARY).display());
-    // The first run stops half way.
-    lab.run(PRIMARY, &["settings", "set", "central-url", ""]);
-    let said = paste(&command);
-    assert!(said.contains("repeat this command"), "{said}");
-    lab.run(PRIMARY, &["settings", "set", "central-url", &lab.at_central("")]);
-    for (product, status) in [("south-1", "Authorized"), ("south-2", "Out of Compliance")] {
-        let said = paste(&command);
-        assert!(said.starts_with("Account South Ltd serves"), "{said}");
-        register(lab, product, said.lines().find(|line| line.starts_with("LICRAFT_TOKEN=")).unwrap());
-        asks(lab, product, 2, status);
-    }
-    assert!(lab.run(PRIMARY, &["sync", "schedule", "--account", "South Ltd"]).contains("daily"));
-    step(vendor, &[], "South Ltd", "Every license in use is covered");
+    step(vendor, &[], "host it on your cluster", "unless it already has one");
+    step(vendor, &[], "Get connection string", "Your cluster serves South Ltd/Default.");
+    assert_eq!(faults_here(vendor, "central-hosted"), [""; 0]);
+    register(lab, "south", &format!("LICRAFT_CONNECTION='{}' licraft agent register", content(vendor, "connection")));
+    asks(lab, "south", 2, "Authorized");
+    step(vendor, &[], "South Ltd", "Hosted");
 }

@@ -7,7 +7,7 @@ use licraft::pki::registration::RegistrationCode;
 use testkit::pins::Site;
 
 async fn scene() -> Scene {
-    let scene = Scene::new().await;
+    let scene = Scene::with_certificate().await;
     scene.ledger.must(Command::UseDataVersion { version: DATA_VERSION });
     scene
 }

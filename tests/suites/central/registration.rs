@@ -107,6 +107,7 @@ async fn each_server_has_its_certificate_at_once_and_its_own_issuer() {
         let (ledger, node, account) = server_with(&central, uid, virtual_account, &code);
         let settings = Settings { vip: vec!["10.0.0.12".into()], ..ledger.state().settings().clone() };
         ledger.must(Command::SetSettings { settings });
+        node.want_certificate().await.unwrap();
         node.approve_account(account, "admin").await.unwrap();
         let first = ledger.state().server_certificate().current.clone().unwrap();
         assert_eq!(first.names.hosts, ["10.0.0.12"]);

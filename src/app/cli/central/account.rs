@@ -1,4 +1,4 @@
-//! `licraft central account`.
+//! `licraft central customer`.
 
 use super::super::error::CliError;
 use super::super::output::Format;
@@ -14,8 +14,8 @@ use std::path::Path;
 /// Manage customers (smart accounts) and their virtual accounts.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
-  licraft central account create Example --virtual-account Default
-  licraft central account list")]
+  licraft central customer create Example --virtual-account Default
+  licraft central customer list")]
 pub struct Args {
     #[command(subcommand)]
     verb: Verb,
@@ -25,7 +25,7 @@ pub struct Args {
 enum Verb {
     /// Create a smart account, or more virtual accounts in it.
     #[command(after_help = "Examples:
-  licraft central account create Example --virtual-account Default --virtual-account Lab")]
+  licraft central customer create Example --virtual-account Default --virtual-account Lab")]
     Create {
         /// Name of the smart account.
         smart_account: String,
@@ -37,7 +37,7 @@ enum Verb {
     },
     /// Set the external id or the contact of a customer. An empty value removes it.
     #[command(group(ArgGroup::new("new").args(["external_id", "contact"]).required(true).multiple(true)), after_help = "Examples:
-  licraft central account set Example --external-id cus_1042 --contact it@example.com")]
+  licraft central customer set Example --external-id cus_1042 --contact it@example.com")]
     Set {
         /// Name of the smart account.
         smart_account: String,
@@ -48,7 +48,7 @@ enum Verb {
     },
     /// Move a virtual account to another customer, with its server and orders, as after a merger.
     #[command(after_help = "Examples:
-  licraft central account move Example --virtual-account Default --to Sample --name Berlin --yes")]
+  licraft central customer move Example --virtual-account Default --to Sample --name Berlin --yes")]
     Move {
         /// Name of its present smart account.
         smart_account: String,
@@ -66,19 +66,19 @@ enum Verb {
     },
     /// List smart accounts, virtual accounts and what they purchased.
     #[command(after_help = "Examples:
-  licraft central account list -o json")]
+  licraft central customer list -o json")]
     List,
     /// Show a customer's licenses, usage, orders, servers, registration codes, users and history.
     #[command(after_help = "Examples:
-  licraft central account show Example")]
+  licraft central customer show Example")]
     Show {
         /// Name of the smart account.
         smart_account: String,
     },
     /// Rename a smart account or a virtual account. Its servers and registration codes keep working.
     #[command(after_help = "Examples:
-  licraft central account rename Example Sample
-  licraft central account rename Example --virtual-account Lab Laboratory")]
+  licraft central customer rename Example Sample
+  licraft central customer rename Example --virtual-account Lab Laboratory")]
     Rename {
         /// Name of the smart account.
         smart_account: String,
@@ -90,8 +90,8 @@ enum Verb {
     },
     /// Show or set how long an air-gapped customer may go without synchronizing.
     #[command(after_help = "Examples:
-  licraft central account offline Example --virtual-account Default --days 400
-  licraft central account offline Example --virtual-account Default --permanent-proof true")]
+  licraft central customer offline Example --virtual-account Default --days 400
+  licraft central customer offline Example --virtual-account Default --permanent-proof true")]
     Offline {
         /// Name of the smart account.
         smart_account: String,
@@ -108,8 +108,8 @@ enum Verb {
     },
     /// Delete an empty smart account or virtual account: no on-prem account uses it, and it has no purchased licenses.
     #[command(after_help = "Examples:
-  licraft central account delete Example --virtual-account Lab --yes
-  licraft central account delete Example --yes")]
+  licraft central customer delete Example --virtual-account Lab --yes
+  licraft central customer delete Example --yes")]
     Delete {
         /// Name of the smart account.
         smart_account: String,

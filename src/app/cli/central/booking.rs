@@ -3,9 +3,10 @@
 use super::super::error::CliError;
 use super::super::output::{Format, put};
 use super::super::terminal::Yes;
-use super::{ask_any, unexpected};
+use super::print::for_people;
+use super::{ask_any, invite, unexpected};
 use crate::cli::console::errln;
-use central::admin::{AdminReply, Booking, Day, Moment, OrderAction, OrderReply, Request};
+use central::admin::{AdminReply, Booking, Day, InvitationRequest, Invited, Moment, OrderAction, OrderReply, Request};
 use std::path::Path;
 
 #[derive(clap::Args, Debug)]
@@ -74,7 +75,7 @@ impl Sending {
         (action, finality): (OrderAction, Finality),
         question: Option<&str>,
         format: Format,
-        show: fn(Format, OrderReply),
+        show: fn(Format, OrderReply, Option<Invited>),
     ) -> Result<(), CliError> {
         let mut booking = Booking::from(action);
         booking.options.ordered_on = self.ordered_on;
@@ -86,15 +87,23 @@ impl Sending {
             booking.options.quote = preview.quote.map(|quote| quote.id);
         }
         booking.options.dry_run = self.dry_run;
+        let may_invite = booking.may_invite();
         let reply = ask_order(dir, booking.into()).await?;
+        let invited = match InvitationRequest::of_sale(&reply.order) {
+            Some(request) if may_invite => invite::ask(dir, request).await?,
+            _ => None,
+        };
         let warnings: Vec<_> = warnings(&reply).collect();
         match format {
             Format::Table if self.dry_run => {
                 put(&format!("{}\n", preview_text(&reply)));
                 return Ok(());
             }
-            Format::Table => put(&format!("{}\n", reply.done)),
-            Format::Json | Format::Plain => show(format, reply),
+            Format::Table => {
+                put(&format!("{}\n", for_people(&reply.done)));
+                invited.iter().for_each(|invited| put(&format!("\n{}", invite::text(invited))));
+            }
+            Format::Json | Format::Plain => show(format, reply, invited),
         }
         warnings.iter().for_each(|warning| errln!("{warning}"));
         Ok(())
@@ -102,13 +111,15 @@ impl Sending {
 }
 
 fn warnings(reply: &OrderReply) -> impl Iterator<Item = String> {
-    reply.quote.iter().flat_map(|quote| &quote.warnings).map(|warning| format!("Warning: {warning}"))
+    reply.quote.iter().flat_map(|quote| &quote.warnings).map(|warning| format!("Warning: {}", for_people(warning)))
 }
 
 fn preview_text(reply: &OrderReply) -> String {
     let effects = reply.quote.iter().flat_map(|quote| &quote.effects);
-    let effects = effects.filter(|effect| effect.before != effect.after).map(|effect| format!("  {effect}"));
-    let head = format!("This would be the result:\n{}", reply.done);
+    let effects = effects
+        .filter(|effect| effect.before != effect.after)
+        .map(|effect| format!("  {}", for_people(&effect.to_string())));
+    let head = format!("This would be the result:\n{}", for_people(&reply.done));
     [head].into_iter().chain(effects).chain(warnings(reply)).collect::<Vec<_>>().join("\n")
 }
 

@@ -4,7 +4,7 @@ use super::super::error::CliError;
 use super::super::output::{Format, Row, cell, print_list, print_one, put, text_or_none};
 use super::super::terminal::Yes;
 use super::entitle::LicenseArgs;
-use super::print::{done, policy};
+use super::print::{done, for_people, policy};
 use super::{ask, sales, unexpected};
 use central::admin::{
     AdminRequest, CatalogRow, Exception, Reach, SalesReply, SalesRequest, SetCatalog, rules_in_words,
@@ -105,12 +105,12 @@ async fn set(dir: &Path, SetArgs { tag, dry_run, yes, rules }: SetArgs, format: 
     if !dry_run && !yes.yes {
         let preview = reach(dir, SetCatalog { dry_run: true, ..asked.clone() }).await?;
         if preview.customers > 0 {
-            yes.confirm(&format!("{}\nContinue?", preview.done))?;
+            yes.confirm(&format!("{}\nContinue?", for_people(&preview.done)))?;
         }
     }
     let Reach { customers, excepted, done } = reach(dir, asked).await?;
     if format == Format::Table {
-        put(&format!("{done}\n{}", if dry_run { "Nothing was changed.\n" } else { "" }));
+        put(&format!("{}\n{}", for_people(&done), if dry_run { "Nothing was changed.\n" } else { "" }));
     } else {
         let row = Row::new().with("customers", cell(customers)).with("excepted", cell(excepted));
         print_one(format, &row.json_only("done", cell(done)));

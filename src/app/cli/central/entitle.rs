@@ -28,7 +28,7 @@ use std::path::Path;
   licraft central entitle --smart-account Example --virtual-account Default --license LIC_SEAT --versions 4.x
 
 Omitted options keep their values. The quantity replaces that of the term with the same last day, from now or from
---term-start on; without such a term, it adds one. To sell, renew or cancel, `licraft central order` is more direct.")]
+--term-start on; without such a term, it adds one. To sell, renew or cancel, use `licraft central subscription set`.")]
 pub struct Args {
     /// The customer.
     #[arg(long, value_name = "NAME")]
@@ -91,7 +91,7 @@ impl LicenseArgs {
 pub(super) struct PolicyArgs {
     /// Overage policy, for requests beyond the purchased quantity: allow (initial value), refuse, or a percentage to
     /// tolerate, such as 10%.
-    #[arg(long, visible_alias = "overage", value_name = "RULE", help_heading = "Policy")]
+    #[arg(long = "overage", alias = "over-use", value_name = "RULE", help_heading = "Policy")]
     over_use: Option<OverUse>,
     /// Grace period for a late payment: 0 to 365, or default (90, or 30 for a monthly subscription).
     #[arg(long, value_name = "DAYS", help_heading = "Policy")]

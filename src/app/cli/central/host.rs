@@ -1,24 +1,19 @@
-//! `licraft central host`. Central and the cluster cannot commit together, so each step first looks at what is there.
+//! `licraft central host`: hosts a customer with the command's own connection to the cluster.
 
 use super::super::Context;
+use super::super::console::errln;
 use super::super::error::CliError;
 use super::super::token;
-use super::{ask, overview};
-use central::admin::{AccountRow, AdminRequest, Customer};
+use super::{ask, hosting, overview, send, vendor_string};
+use central::admin::{
+    AccountRow, AdminRequest, Binding, CODE_DAYS, Cluster, Customer, HostingRequest, TOKEN_DESCRIPTION, Tenant,
+};
 use documents::Digest;
 use input::shell::word;
+use net::{AdminError, Kind};
 use pki::registration::RegistrationCode;
-use proto::admin::{
-    Account, AccountRef, AccountStatus, AccountsClient, CreateTokenRequest, ListAccountsRequest, ListVendorsRequest,
-    RequestAccountRequest, ScheduleRequest, SyncClient, SyncEvery, VendorsClient,
-};
+use proto::admin::CreateTokenRequest;
 use std::path::Path;
-
-/// Only the cluster gets the code. It lasts, so that an interrupted run can be repeated much later.
-const CODE_DAYS: u64 = 365;
-const MINUTES_OF_A_DAY: u64 = 24 * 60;
-/// It has no factor in common with a day, so the accounts synchronize at different minutes.
-const MINUTES_APART: u64 = 7;
 
 /// Host a customer's licenses on your own cluster, and print the command that registers a product.
 #[derive(clap::Args, Debug)]
@@ -54,57 +49,44 @@ pub async fn run(dir: &Path, args: Args, context: &Context) -> Result<(), CliErr
     let customer = overview::customer(dir, &args.smart_account).await?;
     let place = choose(&customer, args.virtual_account.as_deref())?;
     let (smart, va) = (&customer.name, place.virtual_account.clone().unwrap_or_default());
-    let asked = ListAccountsRequest { search: smart.clone(), ..Default::default() };
-    let known = context.call(asked, AccountsClient::list).await?.accounts;
-    let vendor = own_vendor(dir, context).await?;
-    let own = |account: &Account| {
-        account.vendor == vendor
-            && account.smart_account == *smart
-            && account.virtual_account == va
-            && account.status() != AccountStatus::Rejected
+    let tenant = Tenant {
+        smart_account: smart.clone(),
+        virtual_account: va.clone(),
+        has_siblings: customer.accounts.len() > 1,
+        bound: place.server.clone().zip(place.account.clone()).map(|(server, account)| Binding { server, account }),
+        account_name: args.account,
     };
-    let account = match (known.into_iter().find(own), &place.server) {
-        (Some(account), _) => account,
-        (None, Some(server)) => {
-            return Err(CliError::failed(format!("{smart}/{va} already has a server"))
-                .because(format!("server {server} uses it"))
-                .hint("host another virtual account, or free this one with `licraft central server release`"));
-        }
-        (None, None) => {
-            let name = if customer.accounts.len() > 1 { format!("{smart} - {va}") } else { smart.clone() };
-            request(dir, args.account.unwrap_or(name), (smart, &va), vendor.unwrap_or_default(), context).await?
-        }
+    let new_code = async {
+        let code = RegistrationCode::generate();
+        let request = AdminRequest::CreateRegistration {
+            smart_account: smart.clone(),
+            virtual_account: va.clone(),
+            id: code.name(),
+            key: Digest(code.key().0),
+            days: CODE_DAYS,
+        };
+        ask(dir, request).await.map(|_| code).map_err(|error| AdminError::new(Kind::State, error.what))
     };
-    connect(&account, context).await?;
+    let cluster = Cluster::from(context.client().await?.into_channel());
+    let account = cluster.host(&vendor_string::root(dir)?, &tenant, new_code).await?;
+    // Central recognizes its hosting cluster by an account, and this may be the first one.
+    let known = hosting::state(dir).await?;
+    if !known.endpoints.is_empty()
+        && known.accounts == 0
+        && let Err(error) = send(dir, HostingRequest::Refresh.into()).await
+    {
+        errln!("Warning: sales may reach the cluster only with its daily synchronization: {}", error.what);
+    }
     context.say(&format!("Account {} serves {smart}/{va}. This line registers a product:", account.name));
     let asked = CreateTokenRequest {
         account: format!("id:{}", account.id),
-        description: "Hosted customer".into(),
+        description: TOKEN_DESCRIPTION.into(),
         expires_days: Some(args.expires_days),
         max_uses: Some(args.max_uses),
         export_controlled: args.export_controlled,
         ..Default::default()
     };
     token::issue(asked, context).await
-}
-
-/// The name that the cluster has for this central's vendor. `None` unless it has several vendors.
-async fn own_vendor(dir: &Path, context: &Context) -> Result<Option<String>, CliError> {
-    let list = async |vendors: &mut VendorsClient<_>, request| {
-        match vendors.list(request).await {
-            // An older cluster has only one vendor.
-            Err(status) if status.code() == tonic::Code::Unimplemented => Ok(tonic::Response::new(Default::default())),
-            listed => listed,
-        }
-    };
-    let vendors = context.call(ListVendorsRequest::default(), list).await?.vendors;
-    if vendors.len() <= 1 {
-        return Ok(None);
-    }
-    let fingerprint = pki::ca::fingerprint(&super::vendor_string::root(dir)?);
-    let own = vendors.into_iter().find(|vendor| vendor.fingerprint == fingerprint);
-    let unknown = || CliError::failed("the cluster does not know this central").hint("run `licraft vendor add STRING`");
-    Ok(Some(own.ok_or_else(unknown)?.name))
 }
 
 fn choose<'a>(customer: &'a Customer, wanted: Option<&str>) -> Result<&'a AccountRow, CliError> {
@@ -116,60 +98,9 @@ fn choose<'a>(customer: &'a Customer, wanted: Option<&str>) -> Result<&'a Accoun
             Err(CliError::usage(format!("{smart} has several virtual accounts")).hint("add --virtual-account NAME"))
         }
         (None, _) => Err(CliError::failed(format!("there is no virtual account {smart}/{va}")).hint(format!(
-            "run `licraft central account create {} --virtual-account {}`",
+            "run `licraft central customer create {} --virtual-account {}`",
             word(smart),
             word(va)
         ))),
     }
-}
-
-/// Creates a code at central, and with it the account on the cluster.
-async fn request(
-    dir: &Path,
-    name: String,
-    (smart, va): (&str, &str),
-    vendor: String,
-    context: &Context,
-) -> Result<Account, CliError> {
-    let code = RegistrationCode::generate();
-    let (smart_account, virtual_account, key) = (smart.to_owned(), va.to_owned(), Digest(code.key().0));
-    ask(
-        dir,
-        AdminRequest::CreateRegistration { smart_account, virtual_account, id: code.name(), key, days: CODE_DAYS },
-    )
-    .await?;
-    let (smart_account, virtual_account) = (smart.to_owned(), va.to_owned());
-    let asked = RequestAccountRequest {
-        name,
-        smart_account,
-        virtual_account,
-        vendor,
-        code: code.to_string(),
-        ..Default::default()
-    };
-    // After an error the code stays: the cluster may have taken the request, and nobody else knows the code.
-    let made = context.call(asked, AccountsClient::request).await;
-    made.map_err(|error| match error.hint.is_empty() {
-        true => error.hint("--account gives the account another name"),
-        false => error,
-    })
-}
-
-/// Registers the account with central if it is not yet, and gets its licenses.
-async fn connect(account: &Account, context: &Context) -> Result<(), CliError> {
-    let named = || AccountRef { account: format!("id:{}", account.id) };
-    if matches!(account.status(), AccountStatus::Requested | AccountStatus::Approved) {
-        let now = context.call(named(), AccountsClient::approve).await?;
-        if now.status() != AccountStatus::Active {
-            return Err(CliError::failed(format!("the cluster could not register account {} with central", now.name))
-                .because(now.synchronization_failure)
-                .hint("check `licraft settings show` and `licraft doctor`, then repeat this command"));
-        }
-    }
-    if account.last_synchronization.is_none() {
-        let (every, minute) = (SyncEvery::Daily.into(), account.id * MINUTES_APART % MINUTES_OF_A_DAY);
-        let asked = ScheduleRequest { account: named().account, every, minute, ..Default::default() };
-        context.call(asked, SyncClient::schedule).await?;
-    }
-    context.call(named(), SyncClient::now).await.map(drop)
 }

@@ -4,25 +4,26 @@ use super::super::error::CliError;
 use super::super::output::{Format, Row, cell, print_json, print_list, put, text_or_none, time};
 use super::booking::{End, Finality, Sending, ask_order, first_day, last_day, next_midnight};
 use super::entitle::{BillingArg, LicenseArgs};
+use super::invite::with_invitation;
+use super::print::for_people;
 use super::print::{list, with_details};
 use super::{ask, details, unexpected};
 use crate::cli::console::errln;
 use central::admin::{
-    AddOrder, AdminReply, AdminRequest, CancelOrder, ChangeOrder, Day, FindOrders, Holding, LineRow, Moment, NewLine,
-    OrderAction, OrderEvent, OrderReply, OrderRow, RenewOrder, Renewal, RenewalRules, Sale, tag_and_quantity,
+    AddOrder, AdminReply, AdminRequest, CancelOrder, ChangeOrder, Day, FindOrders, Holding, Invited, LineRow, Moment,
+    NewLine, OrderAction, OrderEvent, OrderReply, OrderRow, RenewOrder, Renewal, RenewalRules, Sale, tag_and_quantity,
 };
 use clap::{ArgGroup, Subcommand};
 use serde_json::{Value, json};
 use std::path::Path;
 
-/// Sell, renew, change and cancel subscriptions and perpetual licenses. A customer's quantities are computed from the
-/// orders.
+/// List orders, or book a single step that a subscription's state cannot express.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
   licraft central order add --smart-account Example --virtual-account Default \\
       --license LIC_BASE --quantity 100 --last-day 2028-12-31 --reference INV-1
   licraft central order renew INV-1 --last-day 2029-12-31 --reference INV-2
-  licraft central order list --smart-account Example
+  licraft central order book --smart-account Example
 
 Days are written YYYY-MM-DD, in UTC. The first and the last day belong to the term. The simpler way to sell is
 `licraft central subscription set`.")]
@@ -249,7 +250,7 @@ pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError>
             (OrderAction::Cancel(order, CancelOrder { reference: sending.reference.clone(), line, from }), sending)
         }
         Verb::Show { order } => {
-            show(format, ask_order(dir, AdminRequest::ShowOrder { order }.into()).await?);
+            show(format, ask_order(dir, AdminRequest::ShowOrder { order }.into()).await?, None);
             return Ok(());
         }
         Verb::Book { filter, before } => return book(dir, filter, before, format).await,
@@ -284,13 +285,13 @@ async fn book(dir: &Path, filter: Filter, before: Option<String>, format: Format
     Ok(())
 }
 
-fn show(format: Format, reply: OrderReply) {
+fn show(format: Format, reply: OrderReply, invited: Option<Invited>) {
     let order = &reply.order;
     if format == Format::Json {
         let row = whole(order).with("holdings", holdings(&reply.holdings)).with("repeated", cell(reply.repeated));
         let row = row.with("renewals", json!(reply.renewals.iter().map(whole).collect::<Vec<_>>()));
         let row = row.with("warnings", json!(reply.quote.iter().flat_map(|quote| &quote.warnings).collect::<Vec<_>>()));
-        return print_json(&row.with("done", cell(reply.done.as_str())));
+        return print_json(&with_invitation(row.with("done", cell(reply.done.as_str())), invited));
     }
     print_list(format, "lines", &line_rows(order));
     if format == Format::Table {
@@ -300,7 +301,7 @@ fn show(format: Format, reply: OrderReply) {
         }
         put("\n");
         print_list(format, "history", &history(order));
-        put(&format!("\n{}\n", reply.done));
+        put(&format!("\n{}\n", for_people(&reply.done)));
     }
 }
 

@@ -1,4 +1,4 @@
-//! `licraft central account show` and `licraft central renewals`, which print several lists.
+//! `licraft central customer show` and `licraft central renewals`, which print several lists.
 
 use super::super::error::CliError;
 use super::super::output::{Format, Row, cell, print_list, print_one, put, text_or_none, time};
@@ -67,11 +67,7 @@ pub async fn show(dir: &Path, smart_account: String, format: Format) -> Result<(
         ("exceptions", "Exceptions", found.exceptions.into_iter().map(exception_row).map(own).collect()),
         ("orders", "Orders", found.orders.iter().flat_map(super::order::line_rows).map(own).collect()),
         ("servers", "Servers", found.servers.into_iter().map(server_row).map(own).collect()),
-        (
-            "registrations",
-            "Registration codes",
-            found.registrations.into_iter().map(registration_row).map(own).collect(),
-        ),
+        ("registrations", "Invitations", found.registrations.into_iter().map(registration_row).map(own).collect()),
         ("users", "Users", found.users.into_iter().map(|user| Row::new().with("user", cell(user.name))).collect()),
         ("history", "History", history.into_iter().map(happening).collect()),
     ];
@@ -123,7 +119,7 @@ pub async fn renewals(dir: &Path, RenewalsArgs { days }: RenewalsArgs, format: F
     let lists = vec![
         ("ending", ends.as_str(), due.ending.into_iter().map(ending).collect()),
         ("lapsed", "Expired in the last year without a renewal", due.lapsed.into_iter().map(ending).collect()),
-        ("overUse", "Overage (`licraft central order add`)", due.over_use.into_iter().map(over_use).collect()),
+        ("overUse", "Overage", due.over_use.into_iter().map(over_use).collect()),
         (
             "unmet",
             "Unmet demand (denials and waits in the last 30 days, only of customers who share them)",

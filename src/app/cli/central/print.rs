@@ -11,11 +11,15 @@ use documents::LicenseTerms;
 use license::Millis;
 use serde_json::{Value, json};
 
+/// JSON and the plain format keep the released word for overage.
+pub use web::words::rules as for_people;
+
 pub fn done(format: Format, reply: AdminReply) -> Result<(), CliError> {
     let AdminReply::Done(sentence) = reply else { return Err(unexpected()) };
     match format {
         Format::Json => print_one(format, &Row::new().with("done", cell(sentence))),
-        Format::Table | Format::Plain => put(&(sentence + "\n")),
+        Format::Table => put(&(for_people(&sentence) + "\n")),
+        Format::Plain => put(&(sentence + "\n")),
     }
     Ok(())
 }

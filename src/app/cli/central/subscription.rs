@@ -4,10 +4,12 @@ use super::super::error::CliError;
 use super::super::output::{Format, Row, cell, print_json, print_list, put};
 use super::super::terminal::Yes;
 use super::booking::{End, Finality, Sending, ask_order, last_day};
+use super::invite::with_invitation;
 use super::order::{holdings, line_rows, whole};
+use super::print::for_people;
 use central::admin::{
-    CancelSubscription, ChangeSubscription, Day, Moment, OrderAction, OrderReply, RenewSubscription, RenewalRules,
-    Request, Subscription, SubscriptionAction, SubscriptionEvent, SubscriptionItem, SubscriptionState,
+    CancelSubscription, ChangeSubscription, Day, Invited, Moment, OrderAction, OrderReply, RenewSubscription,
+    RenewalRules, Request, Subscription, SubscriptionAction, SubscriptionEvent, SubscriptionItem, SubscriptionState,
     SubscriptionStatus, tag_and_quantity,
 };
 use clap::{ArgGroup, Subcommand};
@@ -36,7 +38,8 @@ enum Verb {
   licraft central subscription set SUB-1 --item LIC_BASE=10 --paid-until 2028-12-31 --ends --dry-run
   licraft central subscription set SUB-1 --status cancelled --yes
 
-A lower quantity or a license that you leave out takes effect now, with no grace period.")]
+A customer's first sale prints the invitation for their server. A lower quantity or a license that you
+leave out takes effect now, with no grace period.")]
     Set(StateArgs),
     /// Sell the next term. This also continues a cancelled subscription.
     #[command(group(ArgGroup::new("length").args(["last_day", "days", "months", "years"]).required(true)), after_help = "Examples:
@@ -107,7 +110,7 @@ A lower quantity or a license that you leave out takes effect now, with no grace
 struct StateArgs {
     /// Your ID of the subscription, such as that of your billing system.
     subscription: String,
-    /// The customer's external ID. A new ID creates a customer. An existing subscription does not need it.
+    /// The customer's external ID. A new ID creates a customer, named by its ID or by --customer-name. An existing subscription does not need it.
     #[arg(long, value_name = "ID")]
     customer: Option<String>,
     /// The name of a new customer. Without --customer: the name of an existing one.
@@ -243,14 +246,14 @@ pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError>
         Verb::Suspend(of) => (SubscriptionAction::Suspend(of.event()), Some("Suspend this subscription?"), of),
         Verb::Resume(of) => (SubscriptionAction::Resume(of.event()), None, of),
         Verb::Show { subscription: order } => {
-            show(format, ask_order(dir, Request::ShowSubscription { order }).await?);
+            show(format, ask_order(dir, Request::ShowSubscription { order }).await?, None);
             return Ok(());
         }
     };
     of.sending.send(dir, (OrderAction::Subscription(of.subscription, action), finality), question, format, show).await
 }
 
-fn show(format: Format, first: OrderReply) {
+fn show(format: Format, first: OrderReply, invited: Option<Invited>) {
     let shown = Subscription::from(first);
     if format == Format::Json {
         let warnings: Vec<_> = shown.quote.iter().flat_map(|quote| &quote.warnings).collect();
@@ -266,10 +269,10 @@ fn show(format: Format, first: OrderReply) {
             .with("repeated", cell(shown.repeated))
             .with("warnings", json!(warnings))
             .with("done", cell(shown.done.as_str()));
-        return print_json(&row);
+        return print_json(&with_invitation(row, invited));
     }
     if format == Format::Table {
-        put(&format!("{shown}\n{}\n", shown.done));
+        put(&format!("{shown}\n{}\n", for_people(&shown.done)));
         for holding in &shown.holdings {
             if let Some(day) = holding.products_stop {
                 put(&format!("Products stop using {}: {day} (UTC).\n", holding.tag));

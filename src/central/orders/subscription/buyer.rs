@@ -8,8 +8,6 @@ use crate::refusal::{CentralError, Refusal, Result, check_text, invalid, refused
 use crate::store::{Change, CustomerDetails, SmartAccount, Snapshot, VirtualAccount, new_virtual_account};
 use documents::RefusalReason;
 
-const DEFAULT_VIRTUAL_ACCOUNT: &str = "Default";
-
 /// The book of the subscription with this ID, and the index of its first order. A new subscription has none yet.
 pub fn subscriber(
     snapshot: &Snapshot,
@@ -87,7 +85,7 @@ fn book_for(
     let known = snapshot.names(&["virtual-account", &customer.name])?;
     let name = match (&state.virtual_account, &known[..]) {
         (Some(name), _) | (None, [name]) => name.as_str(),
-        (None, []) => DEFAULT_VIRTUAL_ACCOUNT,
+        (None, []) => VirtualAccount::DEFAULT,
         (None, _) => {
             let message =
                 format!("{} has {} virtual accounts; name the one that subscribes", customer.name, known.len());

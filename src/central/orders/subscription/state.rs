@@ -120,7 +120,7 @@ impl SubscriptionState {
         SubscriptionEvent { event_time: self.event_time, ..SubscriptionEvent::default() }
     }
 
-    pub(super) const fn gives_licenses(&self) -> bool {
+    pub(in crate::orders) const fn gives_licenses(&self) -> bool {
         matches!(self.status, SubscriptionStatus::Trial | SubscriptionStatus::Active)
     }
 

@@ -1,0 +1,130 @@
+//! `licraft central hosting`.
+
+use super::super::error::CliError;
+use super::super::files;
+use super::super::output::{Format, Row, cell, print_json, print_list, print_one, put, time};
+use super::super::terminal::Yes;
+use super::invite::SiteArgs;
+use super::print::done;
+use super::{ask_any, send, unexpected};
+use central::admin::{ClusterAccess, Hosting, HostingRequest, Reply, Undelivered};
+use clap::Subcommand;
+use serde_json::{Value, json};
+use std::path::{Path, PathBuf};
+
+/// Serve customers who have no server, such as trials, from your own cluster.
+#[derive(clap::Args, Debug)]
+#[command(after_help = "Examples:
+  licraft central hosting set --endpoint https://node1.example.com \\
+      --identity central.pem --cluster-ca cluster-ca.pem
+  licraft central hosting add Example")]
+pub struct Args {
+    #[command(subcommand)]
+    verb: Verb,
+}
+
+#[derive(Subcommand, Debug)]
+enum Verb {
+    /// Give central your cluster, or a new admin identity for it.
+    #[command(after_help = "Examples:
+  licraft central hosting set --endpoint https://node1.example.com,https://node2.example.com \\
+      --identity central.pem --cluster-ca cluster-ca.pem
+
+Create the two files on a node: `licraft admin-identity create central --role system-administrator --days 366`.")]
+    Set {
+        /// The nodes, as https://HOST[:PORT], separated by commas.
+        #[arg(long, value_name = "ENDPOINT")]
+        endpoint: String,
+        /// Certificate and key (PEM) of an admin identity. Central keeps an encrypted copy.
+        #[arg(long, value_name = "FILE")]
+        identity: PathBuf,
+        /// The cluster's CA certificate (PEM).
+        #[arg(long, value_name = "FILE")]
+        cluster_ca: PathBuf,
+    },
+    /// Host a customer, and print the connection string for their products. A repeat prints the same one.
+    #[command(after_help = "Examples:\n  licraft central hosting add Example")]
+    Add(SiteArgs),
+    /// Show the cluster, and the changes that it has not received.
+    #[command(after_help = "Examples:\n  licraft central hosting show")]
+    Show,
+    /// Remove the cluster and its admin identity from central. Hosted customers keep their licenses.
+    #[command(after_help = "Examples:\n  licraft central hosting remove --yes")]
+    Remove {
+        #[command(flatten)]
+        yes: Yes,
+    },
+}
+
+pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError> {
+    let request = match args.verb {
+        Verb::Add(site) => return add(dir, site, format).await,
+        Verb::Show => {
+            show(format, state(dir).await?);
+            return Ok(());
+        }
+        Verb::Set { endpoint, identity, cluster_ca } => {
+            let read = |file: &Path| files::read(file, input::pem::MAX_FILE, input::pem::or_text);
+            HostingRequest::Set(ClusterAccess::new(&endpoint, read(&identity)?, read(&cluster_ca)?))
+        }
+        Verb::Remove { yes } => {
+            yes.confirm("Remove the hosting cluster? Sales then reach it only with its daily synchronization.")?;
+            HostingRequest::Remove
+        }
+    };
+    done(format, ask_any(dir, request.into()).await?)
+}
+
+async fn add(dir: &Path, site: SiteArgs, format: Format) -> Result<(), CliError> {
+    let Reply::Hosted(hosted) = send(dir, HostingRequest::Add(site.into()).into()).await? else {
+        return Err(unexpected());
+    };
+    if format == Format::Table {
+        put(&format!(
+            "Your cluster serves {}/{}. Send the customer this line, and keep it secret:\n{}={}\n",
+            hosted.smart_account, hosted.virtual_account, hosted.variable, hosted.connection
+        ));
+        return Ok(());
+    }
+    let row = Row::new()
+        .with("connection", cell(hosted.connection))
+        .json_only("variable", cell(hosted.variable))
+        .json_only("smartAccount", cell(hosted.smart_account))
+        .json_only("virtualAccount", cell(hosted.virtual_account))
+        .json_only("account", cell(hosted.account));
+    print_one(format, &row);
+    Ok(())
+}
+
+pub async fn state(dir: &Path) -> Result<Hosting, CliError> {
+    let Reply::Hosting(hosting) = send(dir, HostingRequest::Show.into()).await? else { return Err(unexpected()) };
+    Ok(hosting)
+}
+
+fn show(format: Format, hosting: Hosting) {
+    let row = |one: Undelivered| {
+        Row::new()
+            .with("smartAccount", cell(one.smart_account))
+            .with("virtualAccount", cell(one.virtual_account))
+            .with("since", time(one.since.0))
+            .with("failure", cell(one.failure))
+    };
+    let pending: Vec<_> = hosting.pending.into_iter().map(row).collect();
+    let cluster = Row::new()
+        .with("endpoints", cell(hosting.endpoints.clone()))
+        .with("identityExpires", hosting.identity_expires.map_or(Value::Null, |at| time(at.0)))
+        .with("accounts", cell(hosting.accounts));
+    match format {
+        Format::Json => print_json(&cluster.with("pending", json!(pending)).with("warnings", cell(hosting.warnings))),
+        Format::Plain => print_one(format, &cluster.with("pending", cell(pending.len()))),
+        Format::Table if hosting.endpoints.is_empty() => {
+            put("Central has no hosting cluster. Set one with `licraft central hosting set`.\n");
+        }
+        Format::Table => {
+            hosting.warnings.iter().for_each(|warning| put(&format!("Warning: {warning}\n")));
+            print_one(format, &cluster);
+            put("\n");
+            print_list(format, "changes wait for the cluster", &pending);
+        }
+    }
+}

@@ -1,0 +1,207 @@
+//! Sets up accounts on the cluster. Central and the cluster cannot commit together, so each step first looks at what is
+//! there.
+
+use super::{Cluster, call};
+use crate::store::Binding;
+use documents::VendorString;
+use net::{AdminError, Kind};
+use pki::registration::RegistrationCode;
+use proto::admin::{
+    Account, AccountRef, AccountStatus, AccountsClient, AddVendorRequest, CreateTokenReply, CreateTokenRequest,
+    ListAccountsRequest, ListVendorsRequest, RequestAccountRequest, ScheduleRequest, SyncClient, SyncEvery, TokenRef,
+    TokenStatus, TokensClient, Vendor, VendorsClient,
+};
+
+type Result<T> = std::result::Result<T, AdminError>;
+
+/// Only the cluster gets the code. It lasts, so that an interrupted setup can be repeated much later.
+pub const CODE_DAYS: u64 = 365;
+pub const TOKEN_DESCRIPTION: &str = "Hosted customer";
+const MINUTES_OF_A_DAY: u64 = 24 * 60;
+/// It has no factor in common with a day, so the accounts synchronize at different minutes.
+const MINUTES_APART: u64 = 7;
+
+/// A virtual account that is to be hosted.
+pub struct Tenant {
+    pub smart_account: String,
+    pub virtual_account: String,
+    /// Whether the customer has other virtual accounts.
+    pub has_siblings: bool,
+    /// The account that uses it now.
+    pub bound: Option<Binding>,
+    /// The name for a new account on the cluster. `None`: the customer's name.
+    pub account_name: Option<String>,
+}
+
+impl Tenant {
+    /// The cluster has the names of its last synchronization, which may belong to another customer by now.
+    fn owns(&self, account: &Account) -> bool {
+        let has_names = account.smart_account == self.smart_account && account.virtual_account == self.virtual_account;
+        let is_bound = self.bound.as_ref().is_some_and(|bound| bound.account == account.name);
+        has_names && account.status() != AccountStatus::Rejected && (is_bound || is_unregistered(account))
+    }
+}
+
+fn is_unregistered(account: &Account) -> bool {
+    matches!(account.status(), AccountStatus::Requested | AccountStatus::Approved)
+}
+
+impl Cluster {
+    /// Creates the tenant's account if necessary, and gets its licenses. `new_code` is awaited only for a new account.
+    ///
+    /// # Errors
+    /// When the cluster refuses a step, or another server has the virtual account. A repeat resumes the setup.
+    pub async fn host(
+        &self,
+        root: &[u8],
+        tenant: &Tenant,
+        new_code: impl Future<Output = Result<RegistrationCode>>,
+    ) -> Result<Account> {
+        let Tenant { smart_account, virtual_account, .. } = tenant;
+        let vendor = self.own_vendor(root).await?;
+        let known = self.accounts(smart_account, vendor.as_ref()).await?;
+        let account = match (known.into_iter().find(|account| tenant.owns(account)), &tenant.bound) {
+            (Some(account), _) => account,
+            (None, Some(bound)) => {
+                let message = format!("{smart_account}/{virtual_account} already has a server");
+                return Err(AdminError::new(Kind::Exists, message)
+                    .because(format!("server {} uses it", bound.server))
+                    .hint("host another virtual account, or free this one")
+                    .with("central server release"));
+            }
+            (None, None) => self.request_account(tenant, vendor.unwrap_or_default(), new_code.await?).await?,
+        };
+        self.register(&account).await?;
+        self.synchronize(&account.name).await?;
+        Ok(account)
+    }
+
+    async fn vendors(&self) -> Result<Vec<Vendor>> {
+        Ok(call!(self, VendorsClient::list, ListVendorsRequest::default()).await?.vendors)
+    }
+
+    /// The name that the cluster has for the vendor with this root. `None` unless it has several vendors.
+    pub(crate) async fn own_vendor(&self, root: &[u8]) -> Result<Option<String>> {
+        let vendors = match self.vendors().await {
+            // An older cluster has only one vendor.
+            Err(error) if error.kind == Kind::NotBuilt => Vec::new(),
+            listed => listed?,
+        };
+        if vendors.len() <= 1 {
+            return Ok(None);
+        }
+        let fingerprint = pki::ca::fingerprint(root);
+        let own = vendors.into_iter().find(|vendor| vendor.fingerprint == fingerprint);
+        let unknown = || AdminError::new(Kind::State, "the cluster does not know this central");
+        Ok(Some(own.ok_or_else(|| unknown().run("central hosting set"))?.name))
+    }
+
+    /// The vendor's accounts that have `search` in one of their values.
+    pub(crate) async fn accounts(&self, search: &str, vendor: Option<&String>) -> Result<Vec<Account>> {
+        let request = ListAccountsRequest { search: search.to_owned(), ..Default::default() };
+        let mut accounts = call!(self, AccountsClient::list, request).await?.accounts;
+        accounts.retain(|account| account.vendor.as_ref() == vendor);
+        Ok(accounts)
+    }
+
+    /// After an error the code stays valid: the cluster may have taken the request, and nobody else knows the code.
+    async fn request_account(&self, tenant: &Tenant, vendor: String, code: RegistrationCode) -> Result<Account> {
+        let Tenant { smart_account, virtual_account, .. } = tenant;
+        let request = |name: String| RequestAccountRequest {
+            name,
+            smart_account: smart_account.clone(),
+            virtual_account: virtual_account.clone(),
+            vendor: vendor.clone(),
+            code: code.to_string(),
+            ..Default::default()
+        };
+        if let Some(name) = &tenant.account_name {
+            return call!(self, AccountsClient::request, request(name.clone())).await;
+        }
+        let name =
+            if tenant.has_siblings { format!("{smart_account} - {virtual_account}") } else { smart_account.clone() };
+        match call!(self, AccountsClient::request, request(name)).await {
+            // Customers choose their names on a website, and the cluster does not allow each name for an account.
+            Err(error) if matches!(error.kind, Kind::Exists | Kind::Invalid) => {
+                call!(self, AccountsClient::request, request(format!("Customer {}", code.name()))).await
+            }
+            requested => requested,
+        }
+    }
+
+    /// Registers the account with central if it is not yet, and lets it synchronize daily.
+    async fn register(&self, account: &Account) -> Result<()> {
+        let reference = format!("id:{}", account.id);
+        if is_unregistered(account) {
+            let failed = |why: String| {
+                let message = format!("the cluster could not register account {} with central", account.name);
+                let error = AdminError::new(Kind::State, message).because(why);
+                error.hint("on the cluster, ").run("doctor").then(", then repeat this command")
+            };
+            let approved = call!(self, AccountsClient::approve, AccountRef { account: reference.clone() }).await;
+            match approved {
+                Ok(approved) if approved.status() == AccountStatus::Active => {}
+                Ok(approved) => return Err(failed(approved.status_reason)),
+                Err(error) if error.kind.exit_code() != 1 || error.kind == Kind::Denied => return Err(error),
+                Err(error) => return Err(failed(net::Problem::from(error).detail)),
+            }
+        }
+        if account.last_synchronization.is_none() {
+            let minute = account.id * MINUTES_APART % MINUTES_OF_A_DAY;
+            let daily =
+                ScheduleRequest { account: reference, every: SyncEvery::Daily.into(), minute, ..Default::default() };
+            call!(self, SyncClient::schedule, daily).await?;
+        }
+        Ok(())
+    }
+
+    /// The cluster calls central before it answers.
+    pub(crate) async fn synchronize(&self, account: &str) -> Result<()> {
+        call!(self, SyncClient::now, AccountRef { account: account.to_owned() }).await.map(drop)
+    }
+
+    /// Checks that the identity may manage accounts, and adds the vendor if the cluster does not know it.
+    pub(crate) async fn prepare(&self, vendor: &VendorString) -> Result<()> {
+        // The cluster checks the role before the values, so a request without any shows the right and changes nothing.
+        match call!(self, AccountsClient::request, RequestAccountRequest::default()).await {
+            Err(error) if error.kind == Kind::Denied => {
+                return Err(error.at("identity").hint("create an admin identity with --role system-administrator"));
+            }
+            Err(error) if error.kind != Kind::Invalid && error.kind != Kind::NotFound => return Err(error),
+            _ => {}
+        }
+        let fingerprint = pki::ca::fingerprint(&vendor.root);
+        let Some(known) = self.vendors().await?.into_iter().find(|known| known.fingerprint == fingerprint) else {
+            let request = AddVendorRequest { vendor_string: vendor.to_string(), ..Default::default() };
+            return call!(self, VendorsClient::add, request).await.map(drop).map_err(|error| match error.kind {
+                Kind::Denied => error.hint("on the cluster, ").run(format!("vendor add {vendor}")),
+                _ => error,
+            });
+        };
+        if known.url.is_empty() {
+            let set_url = format!("vendor set {} --url {}", input::shell::word(&known.name), vendor.url);
+            let error = AdminError::new(Kind::State, "the cluster only exchanges files with central");
+            return Err(error.hint("on the cluster, ").run(set_url));
+        }
+        Ok(())
+    }
+
+    /// Whether products can still register with this token.
+    pub(crate) async fn has_active_token(&self, account: &Account, id: u64) -> Result<bool> {
+        match call!(self, TokensClient::show, TokenRef { id, account: format!("id:{}", account.id) }).await {
+            Ok(token) => Ok(token.status() == TokenStatus::Active),
+            Err(error) if error.kind == Kind::NotFound => Ok(false),
+            Err(error) => Err(error),
+        }
+    }
+
+    pub(crate) async fn create_token(&self, account: &Account) -> Result<CreateTokenReply> {
+        let request = CreateTokenRequest {
+            account: format!("id:{}", account.id),
+            description: TOKEN_DESCRIPTION.into(),
+            no_expiry: true,
+            ..Default::default()
+        };
+        call!(self, TokensClient::create, request).await
+    }
+}

@@ -1,0 +1,127 @@
+//! The requests that call the hosting cluster. The cluster calls central back, so they hold no lock of the store.
+
+use crate::api::{AdminReply, HostingRequest, Reply};
+use crate::caller::Caller;
+use crate::hosting::{
+    CODE_DAYS, Cluster, ClusterAccess, Hosted, Tenant, cluster_access, hosted_connection, save_cluster, save_connection,
+};
+use crate::public_url::vendor_string;
+use crate::servers::{Site, add_code};
+use crate::shared::Shared;
+use crate::store::VirtualAccount;
+use documents::RefusalReason;
+use net::{AdminError, Kind, Problem};
+
+/// How many accounts may fail to synchronize before central gives up finding the cluster's ID.
+const CANDIDATES: usize = 5;
+
+/// Carries out `request` if it calls the cluster. The caller has checked the access.
+pub async fn call_cluster(
+    shared: &Shared,
+    caller: &Caller,
+    request: &HostingRequest,
+) -> Result<Option<Reply>, Problem> {
+    let access = match request {
+        HostingRequest::Show | HostingRequest::Remove => return Ok(None),
+        HostingRequest::Add(site) => return Ok(Some(Reply::Hosted(host(shared, caller, site.clone()).await?))),
+        HostingRequest::Set(access) => access.clone(),
+        HostingRequest::Refresh => shared.read(cluster_access).await?,
+    };
+    Ok(Some(AdminReply::Done(set_cluster(shared, caller, access).await?).into()))
+}
+
+/// The error with its cause and its next step, in one line.
+pub(super) fn in_words(error: &AdminError) -> String {
+    let why = if error.why.is_empty() { String::new() } else { format!(": {}", error.why) };
+    let hint = if error.hint.is_empty() { String::new() } else { format!("; {}", error.hint) };
+    format!("{}{why}{hint}", error.message)
+}
+
+/// The cluster's own status would mislead: its 403 or 404 is not about the caller of central.
+fn problem(error: AdminError) -> Problem {
+    let detail = in_words(&error);
+    match error.kind {
+        Kind::Invalid | Kind::Denied if !error.field.is_empty() => {
+            RefusalReason::Invalid.problem(detail).at(error.field)
+        }
+        Kind::Exists | Kind::Limit => RefusalReason::InUse.problem(detail),
+        _ => Problem::new(Kind::Unreachable, detail),
+    }
+}
+
+pub(super) async fn open(access: &ClusterAccess) -> Result<Cluster, AdminError> {
+    Cluster::open(&access.endpoints, access.identity.as_bytes(), &access.cluster_ca).await
+}
+
+async fn set_cluster(shared: &Shared, caller: &Caller, access: ClusterAccess) -> Result<String, Problem> {
+    let vendor = shared.read(vendor_string).await?;
+    let cluster = open(&access).await.map_err(problem)?;
+    cluster.prepare(&vendor).await.map_err(problem)?;
+    let server = find_server(shared, &cluster, &vendor.root).await?;
+    shared.change(&caller.actor, move |snapshot, change| save_cluster(snapshot, &access, server, change)).await
+}
+
+/// The cluster's ID, if it has an account. Another server may have taken over an account's names, so only a successful
+/// synchronization proves it.
+async fn find_server(shared: &Shared, cluster: &Cluster, root: &[u8]) -> Result<Option<String>, Problem> {
+    let vendor = cluster.own_vendor(root).await.map_err(problem)?;
+    let accounts = cluster.accounts("", vendor.as_ref()).await.map_err(problem)?;
+    let bindings = shared.read(move |snapshot| {
+        let mut bindings = Vec::new();
+        for account in accounts {
+            let site = snapshot.get(&VirtualAccount::key(&account.smart_account, &account.virtual_account))?;
+            let bound = site.and_then(|site: VirtualAccount| site.bound);
+            bindings.extend(bound.filter(|bound| bound.account == account.name));
+        }
+        Ok(bindings)
+    });
+    let mut failure = None;
+    for binding in bindings.await?.into_iter().take(CANDIDATES) {
+        match cluster.synchronize(&binding.account).await {
+            Ok(()) => return Ok(Some(binding.server)),
+            Err(error) => failure = Some(problem(error)),
+        }
+    }
+    failure.map_or(Ok(None), Err)
+}
+
+async fn host(shared: &Shared, caller: &Caller, site: Site) -> Result<Hosted, Problem> {
+    let wanted = site.clone();
+    let (access, id) = shared.read(move |snapshot| Ok((cluster_access(snapshot)?, wanted.find(snapshot)?.id))).await?;
+    let cluster = open(&access).await.map_err(problem)?;
+    // Two requests for one customer would create two accounts. No call of the cluster needs this lock.
+    let _one_setup = shared.setups.lock("virtual account", id).await;
+    let found = shared.read(move |snapshot| {
+        let found = site.find(snapshot)?;
+        let has_siblings = snapshot.keys(&["virtual-account", &found.smart_account])?.len() > 1;
+        Ok((hosted_connection(snapshot, &found)?, has_siblings, found))
+    });
+    let (stored, has_siblings, VirtualAccount { id, smart_account, name, bound, .. }) = found.await?;
+    let tenant = Tenant { smart_account, virtual_account: name, has_siblings, bound, account_name: None };
+    let (smart, va) = (tenant.smart_account.clone(), tenant.virtual_account.clone());
+    let new_code = async {
+        let code =
+            shared.change(&caller.actor, move |snapshot, change| add_code(snapshot, (&smart, &va), CODE_DAYS, change));
+        code.await.map(|(code, _)| code).map_err(|problem| AdminError::new(Kind::Limit, problem.detail))
+    };
+    let account = cluster.host(shared.service.keys().root(), &tenant, new_code).await.map_err(problem)?;
+    let Tenant { smart_account, virtual_account, .. } = tenant;
+    let hosted = |connection, variable| Hosted {
+        connection,
+        variable,
+        smart_account,
+        virtual_account,
+        account: account.name.clone(),
+    };
+    if let Some((stored, connection)) = stored
+        && cluster.has_active_token(&account, stored.token_id).await.map_err(problem)?
+    {
+        return Ok(hosted(connection, stored.variable));
+    }
+    let token = cluster.create_token(&account).await.map_err(problem)?;
+    let hosted = hosted(token.connection, token.variable);
+    let saved = shared.change(&caller.actor, move |snapshot, change| {
+        save_connection(snapshot, id, (token.id, &hosted), change).map(|()| hosted)
+    });
+    saved.await
+}

@@ -1,0 +1,175 @@
+//! The vendor's own cluster, and the connection string of a customer on it.
+
+use super::accounts::customer;
+use super::customer::{page_of, place};
+use super::{Answer, App, Viewer, entered, unexpected};
+use crate::api::{AdminReply, HostingRequest, Reply};
+use crate::hosting::{ClusterAccess, Hosting, show_hosting};
+use crate::servers::Site;
+use axum::extract::{Request, State};
+use axum::http::Uri;
+use axum::response::Response;
+use axum::{Extension, Router};
+use std::sync::Arc;
+use web::cell::{Cell, link, prose};
+use web::cells;
+use web::fields::{Entered, Fields, field, hidden};
+use web::form::{Form, query};
+use web::routing::{get, post};
+use web::shell::{Copies, Shell};
+use web::table::{Table, Verb, column, sentences};
+use web::view::{MaybeTime, Time, see_other};
+
+pub const HREF: &str = "/hosting";
+pub const CUSTOMER: &str = "/customer/host";
+const REMOVE: &str = "/hosting/remove";
+
+pub fn routes() -> Router<Arc<App>> {
+    Router::new()
+        .route(HREF, get(show).merge(post(set)))
+        .route(REMOVE, get(confirm_remove).merge(post(remove)))
+        .route(CUSTOMER, get(confirm_host).merge(post(host)))
+}
+
+async fn state(app: &App, viewer: &Viewer) -> Result<Hosting, Response> {
+    app.read(viewer.operator()?, |snapshot, _| show_hosting(snapshot)).await
+}
+
+fn warning(shell: Shell, text: Cell) -> Shell {
+    shell.part(Some(text.class("warning line")))
+}
+
+/// Adds all that needs an operator.
+pub async fn warn(app: &App, viewer: &Viewer, shell: Shell) -> Result<Shell, Response> {
+    let warnings = state(app, viewer).await?.warnings;
+    Ok(warnings.iter().fold(shell, |shell, text| warning(shell, Cell::from(text).and(link("Show hosting", HREF)))))
+}
+
+/// Adds the failed deliveries of one customer.
+pub async fn warn_of(app: &App, viewer: &Viewer, shell: Shell, name: &str) -> Result<Shell, Response> {
+    let own = state(app, viewer).await?.pending.into_iter().filter(|one| one.smart_account == name);
+    let failures = own.filter_map(|one| {
+        Some(format!(
+            "The last change of {} has not reached the hosting cluster: {}.",
+            one.virtual_account, one.failure?
+        ))
+    });
+    Ok(failures.fold(shell, |shell, text| warning(shell, prose(&text))))
+}
+
+async fn page(app: &App, viewer: &Viewer, shell: Shell) -> Answer {
+    let Hosting { endpoints, identity_expires, accounts, pending, warnings } = state(app, viewer).await?;
+    let fields = [
+        field("endpoints", "Nodes")
+            .value(endpoints.join(", "))
+            .required()
+            .hint("Separated by commas, as in https://node1.example.com:7440."),
+        field("identity", "Admin identity").kind("file").required().hint("Central keeps an encrypted copy."),
+        field("cluster-ca", "Cluster CA").about("cluster_ca").kind("file").required(),
+    ];
+    let title = if endpoints.is_empty() { "Set the cluster" } else { "Change the cluster" };
+    let form = Fields::new(title, HREF, "Check and save", fields)
+        .says("On a node, create an admin identity with the role system-administrator. You get the two files with it.");
+    if endpoints.is_empty() {
+        return Ok(shell
+            .lead("Serve customers who have no server, such as trials, from your own cluster.")
+            .form(form)
+            .page());
+    }
+    let shell = shell.lead("Central sends each change of a hosted customer to your cluster at once.");
+    let shell = warnings.iter().fold(shell, |shell, text| warning(shell, Cell::from(text)));
+    let rows = pending.into_iter().map(|one| {
+        cells![place(&one.smart_account, &one.virtual_account), Time(one.since), one.failure.as_deref().map(prose)]
+    });
+    let pending = Table::small(&[column("Customer"), column("Since"), sentences("Last Failure")], rows);
+    Ok(shell
+        .form(form)
+        .verbs([Verb::link("Remove cluster", REMOVE)])
+        .facts([
+            ("Nodes", Cell::from(endpoints.join(", "))),
+            ("Admin identity expires", MaybeTime(identity_expires).into()),
+            ("Hosted accounts", accounts.into()),
+        ])
+        .heading("Changes that wait for the cluster")
+        .table(pending.empty("The cluster has received every change."))
+        .page())
+}
+
+async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Answer {
+    page(&app, &viewer, viewer.shell(HREF, "Hosting")).await
+}
+
+/// Shows the page with the result of a request.
+async fn act(app: &App, viewer: &Viewer, request: HostingRequest, form: Form) -> Answer {
+    let mut shell = viewer.operator()?.shell(HREF, "Hosting");
+    match app.shared.request(viewer.caller(), request.into()).await {
+        Ok(Reply::Admin(AdminReply::Done(message))) => shell.notice = Some(message),
+        Ok(_) => return Err(unexpected()),
+        Err(problem) => shell = shell.entered(entered(form, problem)),
+    }
+    page(app, viewer, shell).await
+}
+
+async fn set(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, request: Request) -> Answer {
+    viewer.operator()?;
+    let form = Form::with_files(request).await?;
+    let access = ClusterAccess::new(
+        &form.text("endpoints"),
+        form.get("identity").to_string(),
+        form.get("cluster-ca").to_string(),
+    );
+    act(&app, &viewer, HostingRequest::Set(access), form).await
+}
+
+async fn confirm_remove(Extension(viewer): Extension<Viewer>) -> Answer {
+    let form = Fields::new("", "", "Remove", [hidden("confirmed", "yes")]).says(
+        "Hosted customers keep their licenses. Sales then reach the cluster only with its daily synchronization.",
+    );
+    Ok(viewer.operator()?.shell(HREF, "Remove the hosting cluster").form(form.cancel(HREF)).page())
+}
+
+async fn remove(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Answer {
+    act(&app, &viewer, HostingRequest::Remove, Form::default()).await
+}
+
+fn customer_frame(viewer: &Viewer, name: &str) -> Shell {
+    let mut shell = viewer.shell("/customers", "Host this customer");
+    shell.crumb = customer(name, name);
+    shell
+}
+
+fn confirmation(viewer: &Viewer, uri: &Uri, entered: Entered) -> Response {
+    let name = query(uri, "smart");
+    let site = field("site", "Virtual account").kind("fixed").value(format!("{name}/{}", query(uri, "va")));
+    let form = Fields::new("", "", "Get connection string", [site])
+        .says("Central creates the customer's account on your cluster, unless it already has one.");
+    customer_frame(viewer, &name).entered(entered).form(form.cancel(&page_of(&name))).page()
+}
+
+async fn confirm_host(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
+    let site = site_of(&uri);
+    app.read(viewer.operator()?, move |snapshot, _| site.find(snapshot)).await?;
+    if state(&app, &viewer).await?.endpoints.is_empty() {
+        return Ok(see_other(HREF));
+    }
+    Ok(confirmation(&viewer, &uri, Entered::default()))
+}
+
+fn site_of(uri: &Uri) -> Site {
+    Site::named(query(uri, "smart"), Some(query(uri, "va")))
+}
+
+async fn host(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
+    let hosted = match app.shared.request(viewer.operator()?.caller(), HostingRequest::Add(site_of(&uri)).into()).await
+    {
+        Ok(Reply::Hosted(hosted)) => hosted,
+        Ok(_) => return Err(unexpected()),
+        Err(problem) => return Ok(confirmation(&viewer, &uri, entered(Form::default(), problem))),
+    };
+    let says = format!("Send it to the customer, and keep it secret. Products read it from {}.", hosted.variable);
+    let values = vec![("connection", "Connection string", hosted.connection)];
+    Ok(customer_frame(&viewer, &hosted.smart_account)
+        .lead(format!("Your cluster serves {}/{}.", hosted.smart_account, hosted.virtual_account))
+        .part(Some(Copies { title: "For the customer's products", says, values }))
+        .page())
+}

@@ -1,0 +1,29 @@
+//! The calls for customers on the vendor's own cluster.
+
+use super::call::{Answer, Call, Sent};
+use super::read;
+use super::route::Kind::{Once, Plain};
+use super::route::{Body, DONE, Group, delete, get, post, put};
+use crate::api::HostingRequest;
+use crate::hosting::ClusterAccess;
+use crate::servers::Site;
+
+pub fn group() -> Group {
+    let routes = vec![
+        get("/hosting", "Show the hosting cluster", "hosting:Hosting").ask(Plain, |()| HostingRequest::Show),
+        put("/hosting", "Set the hosting cluster", DONE).body(Body::json::<ClusterAccess>()).handle(Plain, set),
+        delete("/hosting", "Remove the hosting cluster", DONE).ask(Once, |()| HostingRequest::Remove),
+        post("/hosting/customers", "Host a customer", "hosted:Hosted").body(Body::json::<Site>()).handle(Plain, add),
+    ];
+    let about = "Customers without a server use your own cluster. Hosting a customer again returns the same connection \
+                 string. The status 502 means that the cluster has failed, and that you can repeat the call.";
+    Group { name: "Hosting", about, routes }
+}
+
+async fn set(call: Call, Sent(body): Sent) -> Answer {
+    call.repeatable()?.ask(HostingRequest::Set(read(&body)?)).await
+}
+
+async fn add(call: Call, Sent(body): Sent) -> Answer {
+    call.repeatable()?.ask(HostingRequest::Add(read(&body)?)).await
+}
