@@ -1,4 +1,4 @@
-"""An example webhook receiver that tells central the state of each Stripe subscription. See docs/shop.md.
+"""An example webhook receiver that tells central the state of each Stripe subscription. See README.md.
 
 It is tested with events in the shape of Stripe's published schema, but has never run against Stripe's servers.
 """
