@@ -224,7 +224,7 @@ impl State {
         let certificate = self.server_certificate();
         let about = |source: &str, kind| self.alert(&AlertKey { kind, source: source.to_owned() }).is_some();
         let alert = |kind| about("server certificate", kind);
-        let pending = certificate.pending().is_some();
+        let pending = certificate.pending().is_some() && !self.has_cluster_trust();
         differs(found, "server certificate: alert pending", alert(AlertKind::CommonNamePending), pending);
         let expiring = certificate.expiring(self.meta.expiry);
         differs(found, "server certificate: alert expiring", alert(AlertKind::CertificateExpiring), expiring);
