@@ -99,7 +99,7 @@ fn bring_in(cluster: &Cluster, product: &str, licenses: &[(&str, u64)]) {
     cluster.request_all(product, licenses);
     let status = cluster.agent(product, "status", &[]);
     for (what, says) in
-        [("Registration", "Registered"), ("Authorization", "Out of Compliance"), ("Smart Account", "TEST-1")]
+        [("Registration", "Registered"), ("Authorization", "Out of Compliance"), ("Local Account", "TEST-1")]
     {
         assert!(status.lines().any(|line| line.contains(what) && line.contains(says)), "no {what} {says} in\n{status}");
     }
