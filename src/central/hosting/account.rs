@@ -141,6 +141,9 @@ impl Cluster {
             let approved = call!(self, AccountsClient::approve, AccountRef { account: reference.clone() }).await;
             match approved {
                 Ok(approved) if approved.status() == AccountStatus::Active => {}
+                Ok(approved) if approved.status_reason.is_empty() => {
+                    return Err(failed("it has no URL of central".into()));
+                }
                 Ok(approved) => return Err(failed(approved.status_reason)),
                 Err(error) if error.kind.exit_code() != 1 || error.kind == Kind::Denied => return Err(error),
                 Err(error) => return Err(failed(net::Problem::from(error).detail)),

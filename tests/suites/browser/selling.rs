@@ -138,7 +138,7 @@ fn suspends_and_resumes(vendor: &Browser) {
 fn hosts(lab: &Lab, vendor: &Browser) {
     step(vendor, &[], "Hosting", "from your own cluster");
     vendor.press("Set the cluster");
-    let [identity, ca] = hosting::identity(lab, "central", "system-administrator");
+    let [identity, ca] = hosting::identity(lab, "hosting", "system-administrator");
     let cluster = [("endpoints", &*hosting::endpoint()), ("identity", &identity), ("cluster-ca", &ca)];
     step(vendor, &cluster, "Check and save", "Central hosts customers on");
     assert_eq!(faults_here(vendor, "central-hosting-cluster"), [""; 0]);

@@ -8,7 +8,7 @@ const PASSPHRASE: &str = "several words for the backup";
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_copy_continues_and_assigns_nothing_twice() {
-    let mut scene = Scene::with_certificate().await;
+    let mut scene = Scene::new().await;
     let code = code_for(&scene.central, "Lab").await;
     let copy = scene.central.dir.path().join("copy");
     scene.central.ask(AdminRequest::BackUp { to: copy.clone() }).await;
@@ -70,7 +70,7 @@ fn daily(central: &Central) -> PathBuf {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn after_a_restore_elsewhere_one_command_resumes_each_server_that_has_one_copy() {
-    let mut scene = Scene::with_certificate().await;
+    let mut scene = Scene::new().await;
     let code = code_for(&scene.central, "Lab").await;
     let (ledger, single, account) = server_with(&scene.central, STRANGER, "Lab", &code);
     single.approve_account(account, "admin").await.unwrap();

@@ -172,7 +172,7 @@ async fn the_commands_ask_before_they_reach_a_customer() {
         ("entitle --smart-account Example --virtual-account Lab --license BASE --lease 60", 0, "lease"),
         ("catalog list -o plain", 0, "BASE\tBASE License\t1\t1\tover-use: refuse\n"),
         ("account show Example -o plain", 0, "exceptions\tLab\tBASE\tlease\n"),
-        ("account show Example", 0, "BASE of Default changes in: overage"),
+        ("account show Example", 0, "BASE of Default changes in: over-use"),
         ("account show Exam", 1, "there is no smart account"),
         ("renewals -o plain", 0, "ending\tExample\tLab\tBASE\t"),
         ("renewals --days 3 -o json", 0, r#""ending": []"#),

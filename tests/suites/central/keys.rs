@@ -38,7 +38,7 @@ pub fn stolen(scene: &Scene) -> (Arc<Memory>, Upstream) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn new_keys_are_used_from_the_next_synchronization_and_old_ones_are_refused() {
-    let scene = Scene::with_certificate().await;
+    let scene = Scene::new().await;
     let settings = Settings { vip: vec!["10.0.0.12".into()], ..scene.ledger.state().settings().clone() };
     scene.ledger.must(Command::SetSettings { settings });
     scene.node.synchronize(scene.account, "admin").await.unwrap();
@@ -88,7 +88,7 @@ async fn new_keys_are_used_from_the_next_synchronization_and_old_ones_are_refuse
 
 #[tokio::test(flavor = "multi_thread")]
 async fn replaced_keys_are_refused_for_an_account_that_has_not_synchronized_since() {
-    let scene = Scene::with_certificate().await;
+    let scene = Scene::new().await;
     let second = request_account(&scene.ledger, "SECOND", "Lab");
     admit(&scene.central.home(), &scene.node, second).await.unwrap();
     scene.ledger.must(Command::RaiseIncarnation);
@@ -102,7 +102,7 @@ async fn replaced_keys_are_refused_for_an_account_that_has_not_synchronized_sinc
 
 #[tokio::test(flavor = "multi_thread")]
 async fn one_manual_synchronization_replaces_the_keys_even_with_an_open_request() {
-    let scene = Scene::with_certificate().await;
+    let scene = Scene::new().await;
     let settings = Settings { vip: vec!["10.0.0.12".into()], ..scene.ledger.state().settings().clone() };
     scene.ledger.must(Command::SetSettings { settings });
     let before = scene.account().keys.unwrap();
@@ -118,7 +118,7 @@ async fn one_manual_synchronization_replaces_the_keys_even_with_an_open_request(
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_older_backup_continues_after_the_vendor_has_readopted_it() {
-    let scene = Scene::with_certificate().await;
+    let scene = Scene::new().await;
     let second = request_account(&scene.ledger, "SECOND", "Lab");
     admit(&scene.central.home(), &scene.node, second).await.unwrap();
     let (ledger, restored) = stolen(&scene);

@@ -324,22 +324,10 @@ struct Scene {
 
 impl Scene {
     async fn new() -> Self {
-        Self::with(false).await
-    }
-
-    /// A server from before release 0.6.0, whose products trust a certificate from central.
-    async fn with_certificate() -> Self {
-        Self::with(true).await
-    }
-
-    async fn with(has_certificate: bool) -> Self {
         let central = Central::start().await;
         let ledger = server(SERVER, &central.url());
         let sealer = Sealer::generate();
         let node = node(&ledger, &sealer, central.root());
-        if has_certificate {
-            node.want_certificate().await.unwrap();
-        }
         let account = request_account(&ledger, "TEST", "Default");
         admit(&central.home(), &node, account).await.unwrap();
         Self { central, ledger, sealer, node, account }

@@ -7,7 +7,7 @@ use licraft::pki::registration::RegistrationCode;
 use testkit::pins::Site;
 
 async fn scene() -> Scene {
-    let scene = Scene::with_certificate().await;
+    let scene = Scene::new().await;
     scene.ledger.must(Command::UseDataVersion { version: DATA_VERSION });
     scene
 }
@@ -31,6 +31,8 @@ async fn reconnect(scene: &Scene, account: AccountId, virtual_account: &str) -> 
 async fn renewed_pins(scene: &Scene, account: AccountId) -> (Vec<String>, Vec<u8>) {
     let settings = Settings { vip: vec!["10.0.0.12".into()], ..scene.ledger.state().settings().clone() };
     scene.ledger.must(Command::SetSettings { settings });
+    // As a server from before release 0.6.0.
+    scene.node.want_certificate().await.unwrap();
     replace_keys(scene);
     scene.node.synchronize(account, "admin").await.unwrap();
     let state = scene.ledger.state();

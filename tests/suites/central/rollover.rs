@@ -117,7 +117,7 @@ async fn works(agent: &mut Agent, what: &str) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn servers_and_products_continue_after_a_rollover() {
-    let scene = Scene::with_certificate().await;
+    let scene = Scene::new().await;
     let dir = tempfile::tempdir().unwrap();
     let home = scene.central.home();
     // The root key is at another place. Central has not needed it.
@@ -183,7 +183,7 @@ async fn servers_and_products_continue_after_a_rollover() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_rollover_without_the_root_key_changes_nothing() {
-    let scene = Scene::with_certificate().await;
+    let scene = Scene::new().await;
     let home = scene.central.home();
     let other = tempfile::tempdir().unwrap();
     let apart = other.path().join("apart.pem");

@@ -35,7 +35,7 @@ async fn compare(central: &Central, browser: &mut Browser) -> Vec<&'static str> 
         ("/renewals/lapsed?", &due["lapsed"], &line),
         ("/renewals/over-use?", &due["over_use"], &[(0, "smart_account"), (6, "missing")]),
         ("/renewals/silent?", &due["silent"], &[(0, "smart_account")]),
-        ("/servers?show=silent&", &due["silent"], &[(0, "server")]),
+        ("/servers?show=silent&", &due["silent"], &[(6, "server")]),
         ("/catalog?", &catalog, &[(1, "tag"), (3, "customers")]),
         ("/accounts?label=BASE&", &json!(positions), &[(0, "name"), (4, "count")]),
         ("/accounts?show=short&", &due["over_use"], &[(0, "smart_account"), (5, "in_use")]),

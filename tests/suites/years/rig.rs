@@ -121,8 +121,6 @@ impl Rig {
             smart_account: "Example".into(),
             virtual_accounts: vec!["Site".into()],
         });
-        // As a server from before release 0.6.0, which must keep renewing its certificate from central.
-        self.runtime.block_on(self.upstream.want_certificate()).unwrap();
         let error = self.runtime.block_on(self.upstream.approve_account(self.account, "admin")).unwrap_err();
         assert!(matches!(error, UpstreamError::NoCentral), "{error}");
         self.central.answer(&self.upstream.registration_request(self.account).unwrap()).unwrap_err();

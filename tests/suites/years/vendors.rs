@@ -67,6 +67,8 @@ impl Rival {
     pub fn join(rig: &mut Rig, seed: u64) -> Self {
         let settings = Settings { host_common_name: "server.invalid".into(), ..rig.state().settings().clone() };
         rig.ledger.must(Command::SetSettings { settings });
+        // As a server from before release 0.6.0, which keeps renewing its certificate from central.
+        rig.runtime.block_on(rig.upstream.want_certificate()).unwrap();
         add_vendor(rig, &rig.central);
         rig.synchronize();
         let operator = Caller::operator("shop");

@@ -16,7 +16,7 @@ use std::path::{Path, PathBuf};
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
   licraft central hosting set --endpoint https://node1.example.com \\
-      --identity central.pem --cluster-ca cluster-ca.pem
+      --identity hosting.pem --cluster-ca cluster-ca.pem
   licraft central hosting add Example")]
 pub struct Args {
     #[command(subcommand)]
@@ -28,9 +28,9 @@ enum Verb {
     /// Give central your cluster, or a new admin identity for it.
     #[command(after_help = "Examples:
   licraft central hosting set --endpoint https://node1.example.com,https://node2.example.com \\
-      --identity central.pem --cluster-ca cluster-ca.pem
+      --identity hosting.pem --cluster-ca cluster-ca.pem
 
-Create the two files on a node: `licraft admin-identity create central --role system-administrator --days 366`.")]
+Create the two files on a node: `licraft admin-identity create hosting --role system-administrator --days 366`.")]
     Set {
         /// The nodes, as https://HOST[:PORT], separated by commas.
         #[arg(long, value_name = "ENDPOINT")]

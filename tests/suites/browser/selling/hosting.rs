@@ -81,7 +81,7 @@ fn a_website_hosts_a_trial_and_each_change_reaches_the_cluster() {
     let said = set_cluster(&lab, "viewer", "read-only");
     assert!(said.contains("--role system-administrator"), "{said}");
     assert_eq!(state(&lab)["endpoints"], json!([]));
-    let said = set_cluster(&lab, "central", "system-operator");
+    let said = set_cluster(&lab, "hosting", "system-operator");
     assert!(said.starts_with("Central hosts customers on"), "{said}");
     assert_eq!(website.call("DELETE", "/hosting", &json!({}))["status"], 403);
     let customer = Api::new(&lab, "--smart-account 'R&D / West'");
@@ -113,7 +113,7 @@ fn a_website_hosts_a_trial_and_each_change_reaches_the_cluster() {
     assert!(replaced["hosted"]["connection"].as_str().is_some_and(|new| new != connection), "{replaced}");
     hosts_by_the_released_command(&lab);
 
-    let key = std::fs::read_to_string(lab.path("central.pem")).unwrap();
+    let key = std::fs::read_to_string(lab.path("hosting.pem")).unwrap();
     let key_line = key.lines().skip_while(|line| !line.contains("PRIVATE KEY")).nth(1).unwrap();
     let store = std::fs::read_dir(lab.folder().join("central")).unwrap().flat_map(|file| std::fs::read(file.unwrap().path()));
     let stored: String = store.map(|bytes| String::from_utf8_lossy(&bytes).into_owned()).collect();
