@@ -81,7 +81,7 @@ impl Service {
     ) -> Result<(), AdminError> {
         let exchange = || Sync::now(self, call.nested(by_id(id)));
         if self.status_of(id)? == AccountStatus::Approved {
-            exchange().await?;
+            self.register_invited(call, id).await?;
         }
         match exchange().await {
             // Only now is the code saved, because a bad one would make each synchronization fail.
@@ -95,6 +95,24 @@ impl Service {
             }
             other => other.map(drop),
         }
+    }
+
+    /// After a promotion or a restore, central admits a new account only when a known one has synchronized.
+    async fn register_invited(&self, call: &Call, id: AccountId) -> Result<(), AdminError> {
+        let refusal = match Sync::now(self, call.nested(by_id(id))).await {
+            Err(error) if error.kind == Kind::State && !is_refusal(&error) => error,
+            other => return other.map(drop),
+        };
+        let state = self.state();
+        let vendor = state.account(id).ok_or_else(|| gone("account"))?.vendor;
+        let known = state.accounts_of(vendor).find(|other| other.status == AccountStatus::Active).map(|other| other.id);
+        let Some(known) = known else { return Err(refusal.hint("show this error to the vendor, then connect again")) };
+        // An outstanding request may be from before the promotion, and then proves nothing.
+        if state.account(known).is_some_and(|account| account.sync.outstanding.is_some()) {
+            Sync::now(self, call.nested(by_id(known))).await?;
+        }
+        Sync::now(self, call.nested(by_id(known))).await?;
+        Sync::now(self, call.nested(by_id(id))).await.map(drop)
     }
 
     fn status_of(&self, id: AccountId) -> Result<AccountStatus, AdminError> {

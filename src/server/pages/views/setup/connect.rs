@@ -100,12 +100,13 @@ fn connected(state: &State, viewer: &Viewer, reply: &AcceptInvitationReply) -> S
     let rows = reply.licenses.iter().map(|row| cells![&row.license, &row.tag, &row.virtual_account, row.purchased]);
     let licenses =
         Table::small(&columns, rows).empty("No licenses yet. They arrive when the vendor has entered your order.");
-    let shell =
-        frame(state, viewer, "/accounts", "Connected").part(Some(Copies { title: "Run a product", says, values })).live(
+    let shell = frame(state, viewer, "/accounts", "Register a product")
+        .part(Some(Copies { title: "This server is connected", says, values }))
+        .live(
             &format!("/register?token={}", reply.token_id()),
             Cell::from("Waiting for the first product…").class("big"),
         );
-    with_vendor(shell.heading("Licenses").table(licenses), reply)
+    with_vendor(shell.heading("Licenses").table(licenses).heading("Vendor and account"), reply)
 }
 
 fn exchange_files(state: &State, viewer: &Viewer, reply: &AcceptInvitationReply) -> Shell {
