@@ -91,6 +91,7 @@ done! {
     TokenExtended "token-extended" "Token extended. Its connection string stays the same.",
     TokenRevoked "token-revoked" "Token revoked. Products that have registered with it stay registered.",
     LicenseLabelled "license-labelled" "Labels saved.",
+    OverageLimited "overage-limited" "Overage limit saved.",
     RuleDoubtful "rule-doubtful" "Saved, with a warning. See the rule below.",
     RulesApplied "rules-applied" "Rule file applied.",
     GroupDeleted "group-deleted" "Group deleted.",

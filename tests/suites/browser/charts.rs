@@ -25,7 +25,7 @@ fn charts_of_90_days_pass_the_checks_and_follow_the_search() {
     }
     browser.says("The charts show the 6 of 12 with the highest usage.");
     browser.fill("#q", "contact");
-    browser.click(".search button");
+    browser.press("Search");
     count(1);
     browser.says("Out of compliance on");
     found.extend(faults_here(&browser, "history-one-chart"));

@@ -53,7 +53,7 @@ fn a_denial_a_reservation_and_the_order_take_at_most_four_clicks() {
             browser.press("Save rule");
         });
         browser.click("button[aria-label^='Remove Reserved for group analysts']");
-        browser.until_says("in Regional Office was removed.");
+        browser.until("the removal", "return !document.querySelector('button[aria-label^=\"Remove Reserved\"]')");
         until("the removal", || json("seat rules").as_array().unwrap().len() == 2);
     }
     browser.open(&lab.vip("/reports/denials"));

@@ -71,7 +71,7 @@ fn an_administrator_handles_files_old_licenses_and_reservations() {
     send("Reserved for label support");
     check("seats-reserved");
     browser.click("button[aria-label^='Remove Reserved for label support']");
-    browser.until_says("was removed.");
+    browser.until("the removal", "return !document.querySelector('button[aria-label^=\"Remove Reserved\"]')");
 
     // REST and the command line have the same.
     let client = lab.json(PRIMARY, &["api-client", "create", "--server", "--role", "system-administrator"]);

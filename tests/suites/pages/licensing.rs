@@ -136,7 +136,7 @@ async fn labels_are_added_removed_and_used_to_find_licenses() {
     let scene = Scene::new().await;
     let Scene { gui, cookie, license, .. } = &scene;
     let page = format!("/licenses/{license}");
-    gui.get(&page, cookie).await.says("Labels None.");
+    gui.get(&page, cookie).await.says("Labels None Use labels");
     let put = gui.submit(&format!("{page}/labels"), cookie, &[("add", "voice, cost center 7")]).await;
     assert_eq!(put.header(LOCATION), format!("{page}?done=license-labelled"), "{}", put.text());
     assert_eq!(gui.ledger.state().license(*license).unwrap().labels, ["cost center 7", "voice"]);

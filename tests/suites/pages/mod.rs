@@ -808,8 +808,8 @@ async fn hostile_texts_are_shown_as_texts_on_every_page() {
         assert!(html.len() < 100_000, "{path}: {} bytes", html.len());
     }
     gui.get("/search?q=onerror", &cookie).await.says("Notification channel");
-    let without = "/accounts/requests /preferences /privacy /security/identities /backups /settings /support /password \
-                   /two-factor /reports";
+    let without = "/connect /accounts/requests /preferences /privacy /security/identities /backups /settings /support \
+                   /password /two-factor /reports";
     assert_eq!(plain.join(" "), without, "all other pages show such a text");
     // The name of the server is on all pages.
     gui.done(Command::PutMember { member: Member { name: named, ..state.member(1).unwrap().clone() } });
@@ -1330,6 +1330,7 @@ async fn a_retired_node_shows_its_last_data_and_a_notice_on_each_page() {
             "/notices",
             "/setup",
             "/register",
+            "/connect",
         ];
         if gone.iter().any(|first| path.starts_with(first)) {
             assert_eq!((page.status(), page.header(LOCATION)), (StatusCode::SEE_OTHER, "/"), "there is no such page");

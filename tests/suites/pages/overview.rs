@@ -106,7 +106,7 @@ async fn only_a_reader_who_cannot_change_a_rule_is_sent_to_an_administrator() {
         get(&pool, path).await.says("is not allowed for this user or host. Rule:");
         get_as(Role::ReadOnly, &pool, path).await.says("for this user or host; ask an administrator. Rule:");
     }
-    for path in PAGES.into_iter().chain([license.as_str()]) {
+    for path in ["/", "/reports/denials", "/activity", "/alerts", "/seats", "/search?q=bob", &license] {
         get(&pool, path).await.lacks("an administrator");
     }
 }
@@ -141,7 +141,7 @@ async fn an_expired_subscription_is_renewed_and_not_bought() {
     overview.says(&format!("A subscription expired on {} Renew 9 licenses.", end.last_day()));
     overview.says(&format!("Products stop on {}", end.plus(14 * Millis::DAY).day()));
     overview.says("To Buy To Renew Advice");
-    overview.says("0 9 Renew: a term expired after");
+    overview.says("0 9 Renew: a term has expired; products stop on");
     overview.lacks("with 10 expired");
     let page = license_page(&pool, "").await;
     page.says("License SOLVER Out of Compliance Expired");

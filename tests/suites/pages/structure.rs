@@ -120,10 +120,10 @@ async fn the_tokens_page_has_the_tokens_that_a_user_may_see() {
         gui.submit("/tokens", cookie, &[("place", &place.to_string()), ("description", description)]).await
     };
     create(cookie, default, "routers").await.says("Connection string");
-    create(cookie, lab, "desktops").await.says("Connection string");
+    create(cookie, lab, "kiosks").await.says("Connection string");
     let token = gui.ledger.state().tokens(*lab).last().unwrap().id;
     let action = |verb: &str| format!("/inventory/{lab}/tokens/{token}/{verb}?back=tokens");
-    let page = gui.get("/tokens?q=desk", cookie).await;
+    let page = gui.get("/tokens?q=kiosk", cookie).await;
     page.has(r#"<a href="/tokens" aria-current="page">"#);
     page.has(&action("revoke"));
     page.lacks("routers");
@@ -135,7 +135,7 @@ async fn the_tokens_page_has_the_tokens_that_a_user_may_see() {
         gui.done(Command::CreateUser { user: User { virtual_accounts: vec![*lab], role, ..user(name, false) } });
         let cookie = gui.sign_in(name, PASSWORD).await;
         let page = gui.get(&format!("/tokens?va={default}"), &cookie).await;
-        page.says("desktops");
+        page.says("kiosks");
         page.lacks("routers");
         page.lacks("/vendors");
         for button in ["New token", "Revoke</a>"] {
@@ -144,8 +144,8 @@ async fn the_tokens_page_has_the_tokens_that_a_user_may_see() {
         assert_eq!(create(&cookie, default, "stolen").await.status(), StatusCode::NOT_FOUND);
     }
     assert_eq!(gui.post(&action("revoke"), cookie, "").await.header(LOCATION), "/tokens?done=token-revoked");
-    gui.get("/tokens?show=revoked", cookie).await.says("desktops");
-    gui.get("/tokens?show=active", cookie).await.lacks("desktops");
+    gui.get("/tokens?show=revoked", cookie).await.says("kiosks");
+    gui.get("/tokens?show=active", cookie).await.lacks("kiosks");
 }
 
 #[tokio::test]

@@ -73,8 +73,7 @@ fn code(document: &str) -> Option<Qr> {
 fn page_of(app: &App, viewer: &Viewer, answer: Option<AnswerFile>, entered: Entered) -> Answer {
     let (state, qr) = (app.state(), answer.as_ref().and_then(|answer| code(&answer.document)));
     let form = form("Process a request", &state, viewer);
-    let lead = "An air-gapped product creates a request file to register, or to borrow or return licenses.";
-    Ok(frame(&state, viewer, HREF, "Offline").lead(lead).entered(entered).form(form).around(|shell| OfflinePage {
+    Ok(frame(&state, viewer, HREF, "Offline").entered(entered).form(form).around(|shell| OfflinePage {
         shell,
         answer,
         qr,

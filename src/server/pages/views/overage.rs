@@ -57,7 +57,7 @@ async fn save(Of(app): Of<Arc<App>>, Path(id): Path<u64>, Posted { viewer, mut f
     let LicenseRef { account, license } = licenses::named(&app.state(), &viewer, id)?;
     let request = LimitOverageRequest { account, license, limit: form.text("limit") };
     match Allocation::limit_overage(&app.context.service, viewer.request(&form, request)).await {
-        Ok(()) => Ok(Done::Saved.at(&format!("{HREF}/{id}"))),
+        Ok(()) => Ok(Done::OverageLimited.at(&format!("{HREF}/{id}"))),
         Err(error) => page(&app.state(), &viewer, id, Entered::refused(form, error)),
     }
 }

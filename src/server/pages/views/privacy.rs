@@ -31,8 +31,8 @@ fn page_of(state: &State, viewer: &Viewer, entered: Entered) -> Response {
     let user = field("user", "User").required().hint("The user name that products send, as reports show it.");
     let form = Fields::new("Erase a product user", "", "Find records", [user])
         .says("The next page shows which records name the user, and asks for confirmation.");
-    let lead = Cell::from(retention).and(link("Change this in Settings", "/settings"));
-    frame(state, viewer, HREF, "Privacy").entered(entered).lead(lead).form(form).page()
+    let retention = Cell::from(retention).and(link("Change this in Settings", "/settings"));
+    frame(state, viewer, HREF, "Privacy").entered(entered).form(form).part(Some(retention)).page()
 }
 
 async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Response {

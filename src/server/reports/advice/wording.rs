@@ -157,9 +157,12 @@ impl Advice<'_> {
         (recent > 0).then(|| format!("{} denied {period}", counted(recent, "request was", "requests were")))
     }
 
-    fn expiry_text(&self) -> Option<String> {
+    fn expiry_text(&self, beside: Beside) -> Option<String> {
         let Expiry { last_day, stop } = self.expiry?;
         let stop = stop.map_or("the grace period is over".into(), |at| format!("products stop on {}", at.day()));
+        if beside == Beside::OrderAndUsage {
+            return Some(format!("a term has expired; {stop}"));
+        }
         Some(format!("a term expired after {}, and {stop}", last_day.last_day()))
     }
 
@@ -184,7 +187,7 @@ impl Advice<'_> {
     }
 
     fn reason(&self, evidence: String, beside: Beside) -> String {
-        let mut facts = Vec::from_iter(self.expiry_text());
+        let mut facts = Vec::from_iter(self.expiry_text(beside));
         // Without advice, the denials are the news.
         let (first, last) = if self.is_undecided() { (self.denials(), None) } else { (None, self.denials()) };
         facts.extend(first);
