@@ -41,7 +41,7 @@ fn init_generates_or_reads_a_password() {
     let chosen = ["--administrator", "ops", "--password-file", file.to_str().unwrap(), "--name", "node-a"];
     let run = node.run(&[&["init"][..], &chosen].concat()).success();
     assert_eq!(*node.cluster.calls.lock(), ["initialize node-a"]);
-    let says = "Cluster is normal.\nWeb UI: https://192.168.1.5:8443\nAdministrator: ops\nNext: `licraft ha invite`";
+    let says = "Cluster is normal.\nWeb UI: https://192.168.1.5:8443\nAdministrator: ops\nNext: `licraft connect ";
     assert!(stdout(&run).starts_with(says) && !stdout(&run).contains("secret words"), "{}", stdout(&run));
     assert!(node.ledger_state().user("ops").is_some_and(|u| !u.must_change));
 }
@@ -796,6 +796,7 @@ fn the_commands_for_the_cluster() {
     assert!(run.contains("`licraft ha deploy --vip ADDRESS` on the node"), "{run}");
     assert_eq!(run, table(&node, &["ha", "join", "192.168.1.5:7441", "--witness", "--code", "AB-CD"]));
     assert!(run.contains("joined as witness"), "{run}");
+    assert_eq!(node.cluster.calls.lock().pop().unwrap(), "provision 192.168.1.5:7441 true");
     let named = ["ha", "provision-standby", "--join", "192.168.1.5:7441", "--code", "AB-CD", "--name", "node-b"];
     node.run(&named).success();
     let run = node.run(&["ha", "provision-standby", "--join", "192.168.1.5:7441", "--code", "X"]).code(1);

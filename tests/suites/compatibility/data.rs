@@ -107,7 +107,9 @@ pub fn assert_has_all_tables(site: &Site) {
             .collect::<Vec<_>>(),
         "story.txt must leave a record in each table"
     );
-    assert!(central(site).iter().all(|(_, count)| *count > 0), "{:?}", central(site));
+    // Central certifies only servers of earlier releases, whose pinned sites have such a record.
+    let is_filled = central(site).iter().all(|(table, count)| *count > 0 || *table == "tls-issuer");
+    assert!(is_filled, "{:?}", central(site));
 }
 
 #[test]

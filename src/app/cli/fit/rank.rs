@@ -4,7 +4,7 @@ use super::Column;
 use std::collections::HashSet;
 
 /// These name a row, and so does the first column.
-const KEYS: &[&str] = &["id", "license", "instance", "product instance", "source"];
+const KEYS: &[&str] = &["id", "order", "license", "instance", "product instance", "source"];
 /// These are keys in a table in which rows would look the same without them.
 const TIEBREAKERS: &[&str] =
     &["vendor", "smart account", "account", "virtual account", "line", "instance id", "rule", "user", "tag"];
@@ -19,13 +19,14 @@ const IMPORTANT: &[&str] = &[
     "to buy",
     "to renew",
     "quantity",
-    "count",
     "unmet",
+    "virtual account",
     "waiting",
     "position",
     "severity",
     "value",
     "reason",
+    "count",
     "token",
     "smart account",
     "status",

@@ -8,7 +8,7 @@ use clap::Subcommand;
 use proto::admin::{ClusterClient, ListSetAsideRequest, SetAside, SetAsideRef};
 use std::process::ExitCode;
 
-/// Manage set-aside data: old data that this node kept when it was reprovisioned or promoted, or when another node was
+/// Manage set-aside data: old data that this node kept when it joined again or was promoted, or when another node was
 /// promoted.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:

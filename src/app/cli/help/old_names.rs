@@ -6,6 +6,7 @@ use clap::Command;
 pub const REPLACED: &[(&str, &str)] = &[
     ("central host", "central hosting add"),
     ("central invitation create", "central invite"),
+    ("central order list", "central order book"),
     ("central vendor-string", "central invite"),
     ("ha generate-keys", "ha invite"),
     ("ha provision-standby", "ha join"),
