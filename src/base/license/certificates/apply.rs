@@ -1,11 +1,12 @@
 //! Certificates are requested, signed or imported, and raise an alert before they expire.
 
 use super::{
-    BrowserCertificate, CurrentCertificate, MAX_BROWSER_HOSTS, MAX_SERVER_HOSTS, ServerCertificate, ServerKey,
-    ServerNames, ServerRequest, SignedCertificate, WantedCertificate,
+    BrowserCertificate, CaGeneration, CaLineage, CurrentCertificate, MAX_BROWSER_HOSTS, MAX_FORMER_CAS,
+    MAX_SERVER_HOSTS, ServerCertificate, ServerKey, ServerNames, ServerRequest, SignedCertificate, WantedCertificate,
 };
 use crate::alerts::{Alert, AlertKey, AlertKind, warning};
 use crate::basics::{AccountId, MAX_TEXT, Millis, Refusal, VendorId, inputs, invalid};
+use crate::command::Command;
 use crate::history::Severity;
 use crate::secrets::Sealed;
 use crate::state::{Apply, Done, Outcome};
@@ -86,6 +87,27 @@ impl Apply<'_> {
                 certificate.wanted = None;
             }
         });
+    }
+
+    /// See [`Command::WithCaLink`].
+    pub fn rotate_with_link(&mut self, former: &[u8], link: &[u8], rotation: &Command) -> Done {
+        inputs::blob("certificate of the former cluster CA", former)?;
+        inputs::blob("certificate of the cluster CA", link)?;
+        let before = self.state.server_certificate.cluster_ca.clone();
+        let outcome = self.carry_out(rotation)?;
+        // A repeated rotation replaces nothing.
+        if self.state.server_certificate.cluster_ca == before {
+            return Ok(outcome);
+        }
+        let mut generations = self.state.ca_lineage().to_vec();
+        if generations.is_empty() {
+            generations.push(CaGeneration { certificate: former.to_vec(), replaced: None });
+        }
+        generations[0].replaced = Some(self.now);
+        generations.truncate(MAX_FORMER_CAS);
+        generations.insert(0, CaGeneration { certificate: link.to_vec(), replaced: None });
+        *self.state.ca_lineage.edit(self.changes) = Some(Arc::new(CaLineage { generations }));
+        Ok(outcome)
     }
 
     pub fn change_server_certificate(&mut self, change: impl FnOnce(&mut ServerCertificate)) {

@@ -4,11 +4,9 @@
 //! product port's chain leads through every certificate that a string may name.
 
 use super::{FORMER_CA_TRUST, MAX_FORMER_CAS};
-use crate::basics::{Millis, inputs};
-use crate::command::Command;
-use crate::state::{Apply, Done, State};
+use crate::basics::Millis;
+use crate::state::State;
 use serde::{Deserialize, Serialize};
-use std::sync::Arc;
 
 /// The certificate by which products know one cluster CA.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -46,28 +44,5 @@ impl State {
     #[must_use]
     pub fn former_cas_presented(&self) -> usize {
         MAX_FORMER_CAS - usize::from(self.server_certificate.current.is_some())
-    }
-}
-
-impl Apply<'_> {
-    /// See [`Command::WithCaLink`].
-    pub fn rotate_with_link(&mut self, former: &[u8], link: &[u8], rotation: &Command) -> Done {
-        inputs::blob("certificate of the former cluster CA", former)?;
-        inputs::blob("certificate of the cluster CA", link)?;
-        let before = self.state.server_certificate.cluster_ca.clone();
-        let outcome = self.carry_out(rotation)?;
-        // A repeated rotation replaces nothing.
-        if self.state.server_certificate.cluster_ca == before {
-            return Ok(outcome);
-        }
-        let mut generations = self.state.ca_lineage().to_vec();
-        if generations.is_empty() {
-            generations.push(CaGeneration { certificate: former.to_vec(), replaced: None });
-        }
-        generations[0].replaced = Some(self.now);
-        generations.truncate(MAX_FORMER_CAS);
-        generations.insert(0, CaGeneration { certificate: link.to_vec(), replaced: None });
-        *self.state.ca_lineage.edit(self.changes) = Some(Arc::new(CaLineage { generations }));
-        Ok(outcome)
     }
 }
