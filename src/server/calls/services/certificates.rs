@@ -3,10 +3,10 @@
 use super::cluster::step;
 use super::{Replies, stream_work};
 use crate::service::{Call, Service};
-use license::{Action, Command, State};
+use license::{Action, Command, Millis, State};
 use machine::wall_clock;
 use net::{AdminError, Kind};
-use pki::ca::certificates_pem;
+use pki::ca::{certificates_pem, not_after};
 use pki::import;
 use proto::admin::*;
 use proto::time;
@@ -73,6 +73,14 @@ impl Service {
         cluster_ca.into_iter().chain(state.issuer_for_new_products().map(<[u8]>::to_vec)).collect()
     }
 
+    /// When the cluster CA expires, once products depend on it. Nodes renew the certificates below it themselves.
+    fn cluster_trust_expiry(&self, state: &State) -> Option<Millis> {
+        if !state.has_cluster_trust() || state.accounts().all(|account| account.root().is_none()) {
+            return None;
+        }
+        not_after(self.own_authority()?.cert_der()).ok()
+    }
+
     /// The certificates, and the names that they would lose with the common name `asked`. Empty: the current one.
     pub(super) fn certificates(&self, state: &State, asked: String) -> ServerCertificates {
         let certificate = state.server_certificate();
@@ -96,7 +104,7 @@ impl Service {
             common_name,
             names,
             signed_by: if current.is_some() { CertificateSigner::Central } else { CertificateSigner::ClusterCa }.into(),
-            expires: time(current.map(|current| current.not_after)),
+            expires: time(current.map(|current| current.not_after).or_else(|| self.cluster_trust_expiry(state))),
             pending,
             browsers: state.browser_certificate().map(|certificate| message(state, certificate)),
             keys_replaced: time(state.sealing().map(|sealing| sealing.since)),
