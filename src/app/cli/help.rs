@@ -4,7 +4,7 @@ mod layout;
 mod old_names;
 
 use clap::Command;
-pub use old_names::{REPLACED, hide_replaced};
+pub use old_names::hide_replaced;
 
 /// Longer lines of help are hard to read.
 pub const MAX_WIDTH: usize = 100;

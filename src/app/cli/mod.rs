@@ -220,13 +220,6 @@ pub fn definition() -> clap::Command {
     help::hide_replaced(Cli::command())
 }
 
-/// Each hidden command with the one that replaces it, for the reference in `docs/`.
-#[doc(hidden)]
-#[must_use]
-pub fn replaced_commands() -> &'static [(&'static str, &'static str)] {
-    help::REPLACED
-}
-
 /// Runs the command line `args`, which starts with the name of the program. Returns the exit code.
 pub fn run(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     let args = match links::expand(args.into_iter().collect()) {

@@ -6,6 +6,10 @@ use clap::Command;
 use std::collections::{BTreeMap, BTreeSet};
 use testkit::manual;
 
+#[path = "../../../src/app/cli/help/old_names.rs"]
+#[expect(dead_code, reason = "only the table is needed, which the root crate does not export")]
+mod source;
+
 /// These pages are about earlier releases, or have the table.
 const ABOUT_OLD_NAMES: [&str; 3] = ["changelog.md", "upgrade-older.md", "reference/commands.md"];
 
@@ -20,7 +24,7 @@ fn visible<'a>(path: &str, command: &'a Command) -> Vec<(String, &'a Command)> {
 
 /// Each old command or option, with the name to use instead.
 fn old_names(program: &Command) -> BTreeSet<(String, String)> {
-    let replaced = licraft::cli::replaced_commands().iter();
+    let replaced = source::REPLACED.iter();
     let mut names: BTreeSet<_> = replaced.map(|(old, new)| ((*old).to_owned(), (*new).to_owned())).collect();
     for (path, command) in visible("", program) {
         assert_eq!(command.get_visible_aliases().count(), 0, "the help shows two names for `{path}`");
@@ -117,7 +121,7 @@ fn no_help_and_no_guide_teaches_an_old_name() {
 fn each_replaced_command_is_hidden_and_has_a_visible_successor() {
     let program = program();
     let visible = Vec::from_iter(visible("", &program).into_iter().map(|(path, _)| path));
-    for (old, new) in licraft::cli::replaced_commands() {
+    for (old, new) in source::REPLACED {
         let command = old.split(' ').try_fold(&program, |command, word| command.find_subcommand(word));
         assert!(command.is_some_and(Command::is_hide_set), "{old}");
         assert!(visible.iter().any(|path| Some(path.as_str()) == new.split(" --").next()), "{new}");
