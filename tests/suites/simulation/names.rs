@@ -86,7 +86,8 @@ pub async fn boot_without_dns(world: &World) -> Result<()> {
         unresolved.count() == world.nodes.len() - 1
             && advises(status, Remedy::CheckDns)
             && !advises(status, Remedy::StartNode)
-            && !advises(status, Remedy::Promote)
+            // A pair's verdict may say that the other node was "promoted", which is no advice.
+            && !status.verdict.replace("promoted", "").contains("promote")
     };
     world.until_status(active, "that DNS is the cause", names_the_cause).await?;
     world.nodes.iter().try_for_each(|node| dns::set_resolver(node, Resolver::Slow))?;
