@@ -34,7 +34,7 @@ fn an_operator_from_the_pages_needs_a_code_until_it_is_reset() {
     anew(&browser, &lab, "/users");
     browser.sign_in("olga", PASSWORD);
     browser.until_at("/users");
-    browser.click("main details:has(#name) > summary");
+    browser.press("New user");
     browser.fill("#name", "ann");
     browser.fill("#access", "Operator");
     browser.press("Create");

@@ -32,7 +32,7 @@ fn another_site_can_post_nothing_for_a_user() {
     browser.open(&lab.vip("/sign-in"));
     browser.sign_in("ann", PASSWORD);
     browser.until_at("/");
-    browser.open(&lab.product_port("/"));
+    browser.open(&lab.product_port("/healthz"));
     browser.run(&format!(
         "const form = document.createElement('form');
          form.method = 'post';
@@ -47,7 +47,7 @@ fn another_site_can_post_nothing_for_a_user() {
     browser.click("a");
     browser.until_says("Showing Page 1 of 1");
     // It also cannot show a page in a frame, to make a user click on something invisible.
-    browser.open(&lab.product_port("/"));
+    browser.open(&lab.product_port("/healthz"));
     browser.run(&format!(
         "const frame = document.createElement('iframe');
          frame.src = '{}';

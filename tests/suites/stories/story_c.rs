@@ -60,12 +60,17 @@ fn the_pages_after_teardown_of_the_standby_and_then_of_the_active_node() {
     person.station("06-stand-alone-administration");
     has_all(&person);
 
-    // The host common name becomes the node's own address. Then the product changes its URL.
-    person.goes_to(&["Security"]);
-    person.follows("Change host common name");
-    person.enter("New host common name", OWN);
-    person.press("Save");
-    person.until_says("The new certificate for 10.77.0.5 will not contain 10.77.0.12.");
+    // The teardown has made the node's own address the host common name. Giving up a DNS name needs a confirmation.
+    let rename = |name: &str| {
+        person.goes_to(&["Security"]);
+        person.follows("Change host common name");
+        person.enter("New host common name", name);
+        person.press("Save");
+    };
+    rename("licenses.example");
+    person.until_says("Setting saved.");
+    rename(OWN);
+    person.until_says("The new certificate for 10.77.0.5 will not contain licenses.example.");
     person.until_says("Registered products (1): router-1.");
     person.station("07-name-warning");
     person.press("Save anyway");

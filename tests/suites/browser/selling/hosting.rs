@@ -88,7 +88,8 @@ fn a_website_hosts_a_trial_and_each_change_reaches_the_cluster() {
     assert_eq!(customer.host()["status"], 403);
 
     let [first, second] = std::thread::scope(|scope| {
-        [(); 2].map(|()| scope.spawn(|| website.call("POST", "/hosting/customers", &json!({"customer": "cus_1"}))))
+        [(); 2]
+            .map(|()| scope.spawn(|| website.call("POST", "/hosting/customers", &json!({"customer": "cus_1"}))))
             .map(|call| call.join().unwrap())
     });
     assert_eq!(first, second, "a double click must not create two accounts or tokens");
@@ -115,7 +116,8 @@ fn a_website_hosts_a_trial_and_each_change_reaches_the_cluster() {
 
     let key = std::fs::read_to_string(lab.path("hosting.pem")).unwrap();
     let key_line = key.lines().skip_while(|line| !line.contains("PRIVATE KEY")).nth(1).unwrap();
-    let store = std::fs::read_dir(lab.folder().join("central")).unwrap().flat_map(|file| std::fs::read(file.unwrap().path()));
+    let store =
+        std::fs::read_dir(lab.folder().join("central")).unwrap().flat_map(|file| std::fs::read(file.unwrap().path()));
     let stored: String = store.map(|bytes| String::from_utf8_lossy(&bytes).into_owned()).collect();
     assert!(stored.contains("hosting-add") && !stored.contains(key_line) && !stored.contains(connection));
     lab.central(&["hosting", "remove", "--yes"]);

@@ -113,7 +113,10 @@ impl Site {
         self.cluster.status(PRIMARY, "the new program", |status| status["upgrade"]["finishes"].is_string());
         self.run("ha upgrade --finish --yes");
         for setting in [format!("vendor-root @{}", self.root(ACME)), format!("central-url https://{listen}")] {
-            says(&self.refused(&format!("settings set {setting}")), &["Account TEST-1 would", "vendor add", "--yes"]);
+            says(
+                &self.refused(&format!("settings set {setting}")),
+                &["Account TEST-1 would", "licraft connect", "--yes"],
+            );
         }
         // Another URL of the same central needs no confirmation.
         self.run(&format!("settings set central-url {}/", text(&self.json("vendor list")[0], "url")));
