@@ -1,0 +1,246 @@
+//! Verifies a response of central, and turns it into commands.
+
+use super::{Result, Upstream, UpstreamError, status};
+use crate::later_changes::{self, LaterChange};
+use documents::{
+    Body, Der, Digest, DocumentError, LicenseTerms, Owner, RegistrationResponse, Response, SyncResponse, Unverified,
+    Verified, WithOwner,
+};
+use license::{
+    Account, AccountId, AccountKeys, AccountStatus, Command, Entitlement, EntitlementChange, Millis, Proofs,
+    ServerRequest, SignedCertificate, TermEnds,
+};
+use pki::{ca, chain};
+
+/// The name of central in events, as the one that confirms the clock or changes names.
+const CENTRAL: &str = "central";
+
+/// A verified response of central.
+struct Checked {
+    command: Command,
+    proofs: Proofs,
+    term_ends: TermEnds,
+    owner: Option<Owner>,
+    lost_after: Option<u64>,
+}
+
+impl Upstream {
+    /// The account that a response names. The full check of the response comes later.
+    ///
+    /// # Errors
+    /// When it is no response, or there is no such account.
+    pub fn addressee(state: &license::State, response: &[u8]) -> Result<AccountId> {
+        let name = documents::addressee(response)?;
+        let account = state.account_by_name(&name).map(|account| account.id);
+        account.ok_or_else(|| {
+            UpstreamError::Refused(format!("the response is for account {name:?}, which does not exist here"))
+        })
+    }
+
+    /// Applies central's response, from the network or from a file, to the outstanding request of the account that it
+    /// names. On a dry run, it only checks the response. Returns the account and the changes of its entitlements.
+    ///
+    /// # Errors
+    /// When it does not answer that request, or does not come from central. Then nothing has changed.
+    pub async fn import(
+        &self,
+        response: &[u8],
+        dry_run: bool,
+        actor: &str,
+    ) -> Result<(AccountId, Vec<EntitlementChange>)> {
+        let id = Self::addressee(&self.ledger.state(), response)?;
+        let turn = self.turn(id);
+        let _turn = turn.lock().await;
+        let checked = self.check_response(id, response)?;
+        // A dry run must not promise what an unfinished upgrade refuses.
+        self.ledger.state().knows(&checked.command).map_err(|refusal| UpstreamError::Refused(refusal.message))?;
+        let changes = match &checked.command {
+            Command::ActivateAccount { entitlements, .. } | Command::CompleteSync { entitlements, .. } => {
+                self.ledger.state().entitlement_changes_at(id, entitlements, self.now())
+            }
+            _ => Vec::new(),
+        };
+        if !dry_run {
+            self.apply(id, checked, actor).await?;
+            self.confirm_clock(response).await;
+        }
+        Ok((id, changes))
+    }
+
+    /// What a response that is not imported yet would change in the future.
+    ///
+    /// # Errors
+    /// As [`Self::import`].
+    pub fn later_changes(&self, id: AccountId, response: &[u8]) -> Result<Vec<LaterChange>> {
+        Ok(match &self.check_response(id, response)?.command {
+            Command::ActivateAccount { entitlements, .. } | Command::CompleteSync { entitlements, .. } => {
+                later_changes::between(&self.ledger.state(), id, entitlements, self.now())
+            }
+            _ => Vec::new(),
+        })
+    }
+
+    pub(super) async fn take(&self, id: AccountId, response: &[u8], actor: &str) -> Result<()> {
+        self.apply(id, self.check_response(id, response)?, actor).await?;
+        self.confirm_clock(response).await;
+        Ok(())
+    }
+
+    async fn apply(&self, id: AccountId, checked: Checked, actor: &str) -> Result<()> {
+        let command = self.with_proofs(checked.command, checked.proofs);
+        let mut command = self.with_term_ends(command, checked.term_ends);
+        if let Some(after) = checked.lost_after
+            && self.ledger.state().has_kept_usage()
+        {
+            command = Command::WithLostSyncs { after, command: Box::new(command) };
+        }
+        self.commit(actor, command).await?;
+        let Some(Owner { smart_account, virtual_account, offline_days, .. }) = checked.owner else { return Ok(()) };
+        let state = self.ledger.state();
+        let is_renamed = state
+            .account(id)
+            .is_some_and(|old| old.smart_account != smart_account || old.virtual_account != virtual_account);
+        let names = is_renamed.then_some(Command::SetCentralNames { account: id, smart_account, virtual_account });
+        let period = offline_days.map(|days| Command::SetOfflinePeriod { account: id, days });
+        for command in names.into_iter().chain(period) {
+            if state.knows(&command).is_ok()
+                && let Err(error) = self.commit(CENTRAL, command).await
+            {
+                tracing::warn!(account = id.0, %error, "the account's details could not be stored; the next response repeats them");
+            }
+        }
+        Ok(())
+    }
+
+    /// Uses the time in a verified response: if a clock that is in doubt agrees with central's time, it is right.
+    async fn confirm_clock(&self, response: &[u8]) {
+        if self.ledger.state().meta().clock_ahead == 0 {
+            return;
+        }
+        let Ok(time) =
+            Unverified::parse(response).and_then(|document| match document.typ() == RegistrationResponse::TYP {
+                true => document.claims::<RegistrationResponse>().map(|body| body.time),
+                false => document.claims::<SyncResponse>().map(|body| body.time),
+            })
+        else {
+            return;
+        };
+        // The state refuses a time that differs from the clock, because an old response may be sent again.
+        if let Err(error) = self.commit(CENTRAL, Command::AcceptClock { time: Millis(time) }).await {
+            tracing::info!(%error, "central's time does not confirm the clock");
+        }
+    }
+
+    /// The command that applies `response` to the outstanding request of the account.
+    fn check_response(&self, id: AccountId, response: &[u8]) -> Result<Checked> {
+        match self.account(id)?.status {
+            AccountStatus::Approved => self.check_registration(id, response),
+            _ => self.check_sync(id, response),
+        }
+    }
+
+    fn check_registration(&self, id: AccountId, response: &[u8]) -> Result<Checked> {
+        let account = self.account(id)?;
+        let (request, ca_key) = self.signed_registration(&account)?;
+        let (WithOwner { response: body, owner, term_ends, .. }, digest) =
+            self.verify::<WithOwner<RegistrationResponse>>(&account, response, request.digest())?;
+        let ca_chain: Vec<Vec<u8>> = body.ca_chain.into_iter().map(|c| c.0).collect();
+        let keys = account.keys.as_ref().ok_or_else(|| status(&account, "it has no keys yet"))?;
+        let signer_key = self.open(AccountKeys::SIGNER_KEY_CONTEXT, &keys.signer_key)?;
+        let signer_cert = self.certify_signer(&account, &ca_chain, &ca_key, &signer_key)?;
+        let (entitlements, response) = (self.entitlements(body.entitlements), digest.0);
+        let signed = self.check_certificate(account.server.as_ref(), body.certificate, body.delegate)?;
+        let command = Command::ActivateAccount { account: id, ca_chain, signer_cert, entitlements, response, signed };
+        Ok(Checked { command, proofs: body.proofs, term_ends, owner, lost_after: None })
+    }
+
+    fn check_sync(&self, id: AccountId, response: &[u8]) -> Result<Checked> {
+        let (account, outstanding) = self.outstanding(id)?;
+        let (request, _) = self.signed_sync(&account, &outstanding)?;
+        let (WithOwner { response: body, owner, term_ends, lost_after, .. }, digest) =
+            self.verify::<WithOwner<SyncResponse>>(&account, response, request.digest())?;
+        let seq = outstanding.seq;
+        if body.seq != seq {
+            let (found, expected) = (body.seq.to_string(), seq.to_string());
+            return Err(DocumentError::Mismatch { what: "sequence number", found, expected }.into());
+        }
+        let signed = self.check_certificate(outstanding.server.as_ref(), body.certificate, body.delegate)?;
+        let chain = body.ca_chain.into_iter().map(|der| der.0).collect();
+        let certified = outstanding.renews_keys.then(|| self.certification(&account, chain)).transpose()?;
+        let (entitlements, response) = (self.entitlements(body.entitlements), digest.0);
+        let receipts = body.receipts;
+        let command = Command::CompleteSync { account: id, seq, entitlements, response, signed, certified, receipts };
+        Ok(Checked { command, proofs: body.proofs, term_ends, owner, lost_after })
+    }
+
+    /// While a node has an older version, a response counts without its proofs and the series of its terms.
+    fn with_proofs(&self, command: Command, proofs: Proofs) -> Command {
+        if proofs.is_empty() || !self.ledger.state().has_orders() {
+            return command;
+        }
+        Command::WithProofs { proofs, command: Box::new(command) }
+    }
+
+    /// Until an upgrade is finished, only the proofs have these ends.
+    fn with_term_ends(&self, command: Command, ends: TermEnds) -> Command {
+        if ends.is_empty() || !self.ledger.state().has_term_ends() {
+            return command;
+        }
+        Command::WithTermEnds { ends, command: Box::new(command) }
+    }
+
+    fn entitlements(&self, mut licenses: Vec<LicenseTerms>) -> Vec<Entitlement> {
+        if !self.ledger.state().has_orders() {
+            licenses.iter_mut().flat_map(|license| &mut license.terms).for_each(|term| term.series = 0);
+        }
+        licenses.into_iter().map(Entitlement::from).collect()
+    }
+
+    /// Checks everything in a response that can be checked before a command is proposed.
+    fn verify<T: Response>(&self, account: &Account, response: &[u8], request: Digest) -> Result<(T, Digest)> {
+        let document = Unverified::parse(response)?;
+        let Verified { body, digest } = {
+            let verified = document.verify_central::<T>(self.root.der(), (self.clock)())?;
+            verified.expect(&self.ledger.state().meta().server_uid, &account.name, request)?;
+            verified
+        };
+        Ok((body, digest))
+    }
+
+    /// The certificate for the product port, if it was requested. It must be for our key, and the issuer in the
+    /// response must have issued it.
+    fn check_certificate(
+        &self,
+        asked: Option<&ServerRequest>,
+        chain: Vec<Der>,
+        delegate: Option<Der>,
+    ) -> Result<Option<SignedCertificate>> {
+        let Some(asked) = asked.filter(|_| !chain.is_empty()) else { return Ok(None) };
+        let chain: Vec<Vec<u8>> = chain.into_iter().map(|der| der.0).collect();
+        let ([leaf, issuer] | [leaf, issuer, _]) = chain.as_slice() else {
+            return Err(DocumentError::Invalid(
+                "certificate chain must contain exactly the server's certificate and its issuer's".into(),
+            )
+            .into());
+        };
+        if ca::certificate_key(leaf)? != ca::csr_public_key(&asked.csr)? {
+            return Err(DocumentError::Invalid("certificate of the server is for another key".into()).into());
+        }
+        chain::verify(leaf, &[], std::slice::from_ref(issuer), (self.clock)(), chain::Use::Server)
+            .map_err(DocumentError::from)?;
+        if self.ledger.state().serves_others_than(self.vendor) {
+            let has_names = asked.names.hosts.iter().all(|host| pki::import::covers(leaf, host));
+            let mut all = chain.iter().chain(delegate.iter().map(|der| &der.0));
+            if !has_names || all.any(|der| ca::certificate_key(der).is_err()) {
+                tracing::warn!("central's certificate for products is not used: it would not work for all products");
+                return Ok(None);
+            }
+        }
+        let not_after = ca::not_after(leaf)?;
+        let delegate = delegate.filter(|_| self.ledger.state().has_policies()).map(|der| der.0);
+        // The CA above the issuer has the place after the delegate.
+        let above = chain.get(2).filter(|_| delegate.is_some()).cloned();
+        let chain = [leaf.clone()].into_iter().chain(delegate).chain(above).chain([issuer.clone()]).collect();
+        Ok(Some(SignedCertificate { chain, not_after }))
+    }
+}
