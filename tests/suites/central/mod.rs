@@ -9,6 +9,7 @@ mod customer_pages;
 mod customers;
 mod help;
 mod import;
+mod invitation_model;
 mod invitations;
 mod keys;
 mod limits;
