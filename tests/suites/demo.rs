@@ -132,6 +132,8 @@ fn registers_on_first_use_and_explains_a_clone(export: &str) {
     for _ in 0..2 {
         assert_eq!(agent("run --dir first --license ESSENTIAL=1 -- echo licensed"), (0, "licensed\n".into()));
     }
+    assert_eq!(agent("run --dir second --license ESSENTIAL=1 -- true"), (0, String::new()), "it is another product");
+    assert_eq!(agent("register --dir second").0, 0, "it keeps its serial number");
     assert_eq!(agent("deregister --dir first").0, 0);
     let (code, status) = agent("request --dir first --license ESSENTIAL=1");
     assert!(code == 0 && status.contains("Local Account:") && status.contains("ESSENTIAL"), "{status}");

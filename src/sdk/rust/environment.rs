@@ -34,7 +34,12 @@ fn pinned_root(folder: &Path) -> Result<Option<RootPin>, AgentError> {
 
 /// Whether a server has accepted the product in this state directory.
 pub fn is_registered(folder: &Path) -> Result<bool, AgentError> {
-    Ok(Folder { path: folder.into() }.registered_urls().map_err(AgentError::State)?.is_some())
+    Ok(registered_urls(folder)?.is_some())
+}
+
+/// The URLs of the server that has accepted the product in this state directory.
+pub fn registered_urls(folder: &Path) -> Result<Option<Vec<String>>, AgentError> {
+    Folder { path: folder.into() }.registered_urls().map_err(AgentError::State)
 }
 
 /// Whether this environment variable can hold a connection string.

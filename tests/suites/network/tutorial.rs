@@ -21,6 +21,20 @@ fn constant_words(text: &str) -> String {
     Vec::from_iter(words.map(|word| word.replace(|c: char| c.is_ascii_digit(), ""))).join(" ")
 }
 
+/// Without these capabilities, root is an ordinary user for the files of others.
+fn a_second_user_gets_a_license(site: &mut Site, connection: &str) {
+    let user = format!(
+        "HOME=\"$PWD\" LICRAFT_CONNECTION={connection} setpriv --bounding-set=-dac_override,-dac_read_search licraft agent"
+    );
+    site.run(CLIENT, "chown -R 1 /var/lib/licraft-agent");
+    for _ in 0..2 {
+        site.run(CLIENT, &format!("{user} run --license BASE=1 -- true"));
+    }
+    assert_eq!(site.json(PRIMARY, "licraft license list")[0]["inUse"], 2);
+    site.run(CLIENT, &format!("{user} deregister"));
+    site.run(CLIENT, "chown -R 0 /var/lib/licraft-agent");
+}
+
 #[test]
 fn six_commands_license_a_product_and_three_more_add_a_standby() {
     let (first_license, pair) = PAGE.split_once("\n## Add a standby").unwrap();
@@ -37,6 +51,7 @@ fn six_commands_license_a_product_and_three_more_add_a_standby() {
     site.follow(chapter(PAGE, "The customer"), &[PRIMARY, PRIMARY, CLIENT]);
     assert_eq!(site.json(PRIMARY, "licraft license list")[0]["inUse"], 1);
     let first_string = site.connection().to_owned();
+    a_second_user_gets_a_license(&mut site, &first_string);
 
     site.follow(pair, &[PRIMARY, SECONDARY, PRIMARY]);
     site.until_status(SECONDARY, "Cluster is normal");
@@ -51,7 +66,14 @@ fn six_commands_license_a_product_and_three_more_add_a_standby() {
     // The advice for products that were there before the virtual IP.
     site.follow(connect.split_once("### 5.").unwrap().1, &[PRIMARY]);
     assert_eq!(site.connection(), first_string.replace(&format!("{PUBLIC}5"), VIP));
-    site.run(CLIENT, &format!("licraft agent register --connection {}", site.connection()));
+    let variable = format!("LICRAFT_CONNECTION={}", site.connection());
+    let warnings = |site: &Site| {
+        let run = format!("{variable} licraft agent run --license BASE=1 -- true");
+        String::from_utf8(site.command(&site.lab.host(CLIENT), &run).output().unwrap().stderr).unwrap()
+    };
+    assert!(warnings(&site).contains(&format!("does not use https://{VIP}/")), "{}", warnings(&site));
+    site.run(CLIENT, &format!("licraft agent renew --connection {}", site.connection()));
+    assert_eq!(warnings(&site), "");
 
     // The active node is lost while a second account waits for central.
     site.run(CENTRAL, "licraft central customer create Example --virtual-account Lab");

@@ -14,13 +14,17 @@ pub(super) struct FirstUse(ConnectionString);
 impl FirstUse {
     /// `None` if the product is registered, or has no connection string for products.
     pub fn find(connection: &mut Connection) -> Result<Option<Self>, CliError> {
-        let dir = directory::resolve(&connection.dir);
+        let dir = directory::resolve_for_first_use(&connection.dir);
         let exists = Client::exists(&dir);
         if connection.to_file.is_some() || exists && is_registered(&dir)? {
             return Ok(None);
         }
         let choice = connection.choose(None, exists.then_some(&dir))?;
-        Ok(choice.connection.filter(|string| !string.ephemeral).map(Self))
+        let Some(string) = choice.connection.filter(|string| !string.ephemeral) else { return Ok(None) };
+        if dir != directory::resolve(&connection.dir) {
+            connection.dir = dir;
+        }
+        Ok(Some(Self(string)))
     }
 
     pub fn token(&self) -> &str {
@@ -29,8 +33,9 @@ impl FirstUse {
 
     /// Opens the state directory, or creates it. A product that it already has keeps its identity.
     pub fn open(&self, connection: &Connection) -> Result<Agent, CliError> {
-        let is_new = !Client::exists(&directory::resolve(&connection.dir));
-        let product = is_new.then(|| default_product(connection.software_version.as_deref()));
+        let dir = directory::resolve(&connection.dir);
+        let is_new = !Client::exists(&dir);
+        let product = is_new.then(|| default_product(&dir, connection.software_version.as_deref()));
         let mut setup = setup(connection, product)?;
         setup.connection = Some(self.0.clone());
         setup.local.host_is_default = is_new;

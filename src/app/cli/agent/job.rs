@@ -101,6 +101,7 @@ pub(super) fn run(mut args: Args) -> Result<ExitCode, CliError> {
     }
     if args.token.is_none() && args.heir()?.is_none() {
         args.first_use = FirstUse::find(&mut args.connection)?;
+        args.connection.warn_of_other_server();
     }
     let links = match program::split().context("starting the processes of the job, which need /proc")? {
         Role::Keeper(links) => links,

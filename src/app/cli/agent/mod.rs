@@ -162,6 +162,23 @@ struct ReleaseArgs {
     tags: Vec<String>,
 }
 
+impl Command {
+    /// The options of a command that contacts the product's server, or shows it.
+    fn connection(&self) -> Option<&Connection> {
+        match self {
+            Self::Register(args) => Some(&args.connection),
+            Self::Request(RequestArgs { connection, .. })
+            | Self::Renew(RenewArgs { connection, .. })
+            | Self::Release(ReleaseArgs { connection, .. })
+            | Self::Status(connection)
+            | Self::Deregister(connection)
+            | Self::Report { connection, .. } => Some(connection),
+            Self::Run(args) => Some(&args.connection),
+            _ => None,
+        }
+    }
+}
+
 const _: () = assert!(client::borrowing::MAX_DAYS == license::MAX_BORROW_DAYS, "--borrow and its variable must agree");
 
 pub fn run(mut args: Args, format: Format) -> Result<ExitCode, CliError> {
@@ -184,19 +201,16 @@ fn runtime() -> anyhow::Result<tokio::runtime::Runtime> {
 async fn dispatch(command: Command, format: Format) -> Result<ExitCode, CliError> {
     let claims = matches!(command, Command::Request(_) | Command::Release(_));
     let requests = matches!(command, Command::Request(_));
-    let to_file = match &command {
-        Command::Register(args) => args.connection.to_file.clone(),
-        Command::Request(RequestArgs { connection, .. })
-        | Command::Renew(RenewArgs { connection, .. })
-        | Command::Release(ReleaseArgs { connection, .. })
-        | Command::Status(connection)
-        | Command::Deregister(connection)
-        | Command::Report { connection, .. } => connection.to_file.clone(),
-        Command::Run(args) => args.connection.to_file.clone(),
-        _ => None,
-    };
+    let connection = command.connection();
+    let to_file = connection.and_then(|connection| connection.to_file.clone());
     if to_file.is_some() && matches!(command, Command::Run(_) | Command::Status(_)) {
         return Err(CliError::usage("this command writes no request; leave out --to-file"));
+    }
+    // `register` does move the product.
+    if let Some(connection) = connection
+        && !matches!(command, Command::Register(_))
+    {
+        connection.warn_of_other_server();
     }
     let agent = match command {
         Command::Register(args) => register(*args).await?,

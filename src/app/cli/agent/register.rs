@@ -6,6 +6,7 @@ use super::server::Choice;
 use super::{CliError, Connection, Identity, directory, secret, setup};
 use crate::cli::console::errln;
 use agent::{root_mark, token_mark};
+use client::environment::is_registered;
 use client::{Agent, AgentError, DeviceMember, Setup};
 
 #[derive(clap::Args, Debug)]
@@ -36,6 +37,9 @@ pub(super) async fn register(mut args: RegisterArgs) -> Result<Agent, CliError> 
         let required = "a token is required: set LICRAFT_CONNECTION, or give --connection or --token";
         return Err(missing.unwrap_or_else(|| CliError::usage(required)));
     };
+    if !args.force && is_registered(&dir)? {
+        args.identity.keep_serial_number();
+    }
     let product = args.identity.product(&mut args.connection, args.devices);
     let setup = setup(&args.connection, Some(product))?;
     let root_vendor = setup.settings.root.as_ref().map(root_mark);

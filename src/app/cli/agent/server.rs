@@ -4,7 +4,7 @@ use super::connection::root_pin;
 use super::{CliError, Connection, FOLDER, directory, secret};
 use crate::cli::console::errln;
 use agent::{AgentError, ConnectionString, token_mark};
-use client::environment::{Connections, vendor_mark};
+use client::environment::{Connections, registered_urls, vendor_mark};
 use client::{Client, SEATS_VARIABLE};
 use std::path::Path;
 
@@ -99,6 +99,32 @@ impl Connection {
             (None, _) => connection.filter(fits),
         };
         Ok(token.or_else(|| self.chosen.as_ref().map(|chosen| chosen.token.clone())))
+    }
+
+    /// The URLs of a registered product, and other ones from the environment. What cannot be read is left to the command
+    /// to report.
+    fn other_server(&self) -> Option<(Vec<String>, Vec<String>)> {
+        let is_named_by_option = self.connection_string.is_some() || !self.url.is_empty();
+        if is_named_by_option || self.to_file.is_some() {
+            return None;
+        }
+        let folder = directory::resolve(&self.dir);
+        let stored = registered_urls(&folder).ok()??;
+        let vendor = vendor_mark(root_pin(&self.root).ok()?.as_ref(), Some(&folder)).ok()?;
+        let offered = Connections::read(vendor).own().ok()??;
+        let is_other = !offered.ephemeral && !stored.is_empty() && offered.urls != stored;
+        is_other.then_some((stored, offered.urls))
+    }
+
+    /// A registered product keeps its server, because the environment's string may be meant for another product.
+    pub(super) fn warn_of_other_server(&self) {
+        let Some((stored, offered)) = self.other_server() else { return };
+        errln!(
+            "Warning: this product is registered with {}, and does not use {} from the environment. To move it, pass \
+             the new connection string once with --connection.",
+            stored.join(", "),
+            offered.join(", ")
+        );
     }
 }
 

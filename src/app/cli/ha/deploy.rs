@@ -12,8 +12,8 @@ use license::Settings;
 use net::{AdminError, Kind};
 use proto::admin::deploy_reply::Reply;
 use proto::admin::{
-    CertificatesClient, ClusterClient, DeployRequest, ListSettingsRequest, NodeRole, ServerCertificates,
-    SettingsClient, ShowCertificatesRequest, StatusRequest,
+    CertificatesClient, ClusterClient, ClusterStatus, DeployRequest, ListSettingsRequest, ListTokensRequest, NodeRole,
+    ServerCertificates, SettingsClient, ShowCertificatesRequest, StatusRequest, TokensClient,
 };
 use std::process::ExitCode;
 
@@ -66,6 +66,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
             args.yes.confirm("Change the address for products?")?;
         }
     }
+    let advice = advice_for_products(&client, &vip, &names).await?;
     let tiebreaker = args.tiebreaker.map(|address| address.to_string()).unwrap_or_default();
     let request =
         DeployRequest { tiebreaker, vip, names, interface: args.interface.unwrap_or_default(), dry_run: args.dry_run };
@@ -84,6 +85,9 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
     ended?;
     if !args.dry_run {
         context.say("The cluster is deployed. Check it with `licraft ha status`.");
+        if let Some(advice) = advice {
+            context.say(&advice);
+        }
     }
     Ok(ExitCode::SUCCESS)
 }
@@ -92,6 +96,34 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
 async fn knows(client: &Client, key: &str) -> Result<bool, CliError> {
     let reply = client.direct(ListSettingsRequest::default(), SettingsClient::list).await?;
     Ok(reply.settings.iter().any(|setting| setting.key == key))
+}
+
+/// What to do about the connection strings that a stand-alone server has given out. They lead to that node alone.
+async fn advice_for_products(client: &Client, vip: &[String], names: &[String]) -> Result<Option<String>, CliError> {
+    let Some(new) = names.first().cloned().or(vip.first().map(|vip| host(vip))) else { return Ok(None) };
+    let status = client.direct(StatusRequest {}, ClusterClient::status).await?;
+    let is_deployed = !status.vip_addresses.is_empty() || !status.names.is_empty();
+    // Other nodes refuse to deploy, and name the active one.
+    if is_deployed || !is_active(&status) {
+        return Ok(None);
+    }
+    if client.direct(ListTokensRequest::default(), TokensClient::list).await?.total == 0 {
+        return Ok(None);
+    }
+    let old = client.direct(ShowCertificatesRequest::default(), CertificatesClient::show).await?.host_common_name;
+    let is_address = old.parse::<std::net::IpAddr>().is_ok();
+    Ok(Some(if !is_address && has(names, &old) {
+        format!("Next: route {old} to the active node, so that existing products follow a failover.")
+    } else if !is_address && names.is_empty() {
+        format!("Next: point {old} at {}, so that existing products follow a failover.", vip.join(" and "))
+    } else {
+        let old = host(&old);
+        format!("Next: replace {old} with {new} in each product's connection string, so that it follows a failover.")
+    }))
+}
+
+fn is_active(status: &ClusterStatus) -> bool {
+    status.nodes.iter().any(|node| node.name == status.this_node && node.role() == NodeRole::Active)
 }
 
 /// Warns about the products if the cluster loses an address or a name. `None` if it keeps all.
@@ -104,8 +136,7 @@ async fn warning(client: &Client, vip: &[String], names: &[String]) -> Result<Op
     let lost_names = status.names.iter().filter(|name| !names.contains(name));
     let mut given_up: Vec<String> = lost_addresses.chain(lost_names).cloned().collect();
     // Other nodes refuse to deploy, and name the active one.
-    let active = status.nodes.iter().any(|node| node.name == status.this_node && node.role() == NodeRole::Active);
-    if given_up.is_empty() && names == status.names || !active {
+    if given_up.is_empty() && names == status.names || !is_active(&status) {
         return Ok(None);
     }
     let products = client.direct(ShowCertificatesRequest::default(), CertificatesClient::show).await?;
