@@ -104,6 +104,11 @@ impl State {
         self.data_version() >= 10
     }
 
+    /// Whether all nodes name a cloned machine as a cause of the Device Claimed alert.
+    pub(crate) fn has_clone_advice(&self) -> bool {
+        self.data_version() >= 10
+    }
+
     /// Whether all nodes keep acknowledged usage records for a restored central.
     #[must_use]
     pub fn has_kept_usage(&self) -> bool {

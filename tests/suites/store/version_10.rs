@@ -8,7 +8,7 @@ use license::*;
 
 pub fn requests() -> Vec<Requests> {
     let mut all = vec![bridged(10).0, super::version_9::shortages(10).0, ended(), private(), holds()];
-    all.extend([external_groups(), freed(), first_request(), lineage()]);
+    all.extend([external_groups(), freed(), first_request(), lineage(), cloned()]);
     all.extend(super::version_10_restore::requests());
     all
 }
@@ -183,6 +183,24 @@ fn first_request() -> Requests {
         Command::WithFirstRequest { registration: register(token, 61, certificate).into(), request: request.into() };
     assert!(matches!(server.run(command.clone()), Outcome::Authorized(granted) if granted.licenses[0].count == 2));
     assert!(matches!(server.run(command), Outcome::Registered(Registered { repeated: true, .. })));
+    server.requests
+}
+
+/// Two machines with one serial number.
+fn cloned() -> Requests {
+    let mut server = Server::after(pinned(9).pop().unwrap());
+    server.run(Command::UseDataVersion { version: 10 });
+    let Account { default_va, .. } = *server.state.accounts().next().unwrap();
+    let token = [62; 32];
+    server.run(create_token(default_va, token, 30, 0, false));
+    let not_before = server.state.now();
+    let not_after = not_before.plus(300 * Millis::DAY);
+    for key in [62, 63] {
+        let certificate = IdCertificate { serial: [key; 16], key_hash: [key; 32], not_before, not_after };
+        server.run(register(token, 62, certificate));
+    }
+    let mut claims = server.state.alerts().filter(|alert| alert.key.kind == AlertKind::DeviceClaimed);
+    assert!(claims.any(|alert| alert.action.starts_with("Is it a second machine from a VM template?")));
     server.requests
 }
 

@@ -216,9 +216,15 @@ impl Apply<'_> {
         let message = format!(
             "A product with another key and token {token} wants to register as {device}, which is instance {id}."
         );
+        let clone = if self.state.has_clone_advice() {
+            "Is it a second machine from a VM template? Then register it with a serial number of its own (`--sn`), and \
+             acknowledge this alert. "
+        } else {
+            ""
+        };
         let action = format!(
-            "Was the device reset or exchanged? Then remove instance {id}, and the product can register. If not, the \
-             token may be stolen: revoke token {token}, then acknowledge this alert."
+            "{clone}Was the device reset or exchanged? Then remove instance {id}, and the product can register. If \
+             not, the token may be stolen: revoke token {token}, then acknowledge this alert."
         );
         let key = AlertKey { kind: AlertKind::DeviceClaimed, source: format!("instance {id}") };
         self.put_alert(Alert { account: Some(account), ..Alert::new(key, Severity::Major, message, action) });
