@@ -4,7 +4,8 @@ use super::Context;
 use super::error::CliError;
 use super::output::{Format, Row, cell, print_one, put};
 use super::sync::not_written;
-use super::terminal::{Spinner, Yes, ask_secret, is_interactive};
+use super::terminal::{Spinner, Yes, ask_wrapped_secret, is_interactive};
+use documents::{Invitation, InvitationError};
 use input::shell::word;
 use net::{AdminError, Kind};
 use proto::admin::{AcceptInvitationReply, AcceptInvitationRequest, InvitationsClient};
@@ -44,7 +45,7 @@ pub struct Args {
 
 pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
     let invitation = match args.invitation.unwrap_or_default().as_str() {
-        "" if is_interactive() => ask_secret("Invitation: ")?.to_string(),
+        "" if is_interactive() => ask_wrapped_secret("Invitation: ", is_incomplete)?.to_string(),
         "" => {
             return Err(CliError::usage("the invitation is missing")
                 .hint("ask your vendor for one, and give it as an argument or in LICRAFT_INVITATION"));
@@ -77,6 +78,11 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
         }
     }
     Ok(ExitCode::SUCCESS)
+}
+
+fn is_incomplete(text: &str) -> bool {
+    // A mail program may also break the line before the invitation.
+    text.ends_with("connect") || text.parse::<Invitation>() == Err(InvitationError::Damaged)
 }
 
 /// Repeats one of the first commands on a host while its node is still starting.

@@ -1,5 +1,6 @@
 //! Questions, hidden input and spinners on the terminal. Without a terminal, nothing is asked.
 
+use super::console::errln;
 use super::error::CliError;
 use indicatif::{ProgressBar, ProgressStyle};
 use rustix::termios::{LocalModes, OptionalActions, Termios, tcgetattr, tcsetattr};
@@ -86,6 +87,21 @@ pub fn ask_secret(question: &str) -> Result<Zeroizing<String>, CliError> {
     // The user's line feed was not shown either.
     let _ = stderr().write_all(b"\n");
     answer
+}
+
+/// As [`ask_secret`], for a text that a mail program may have wrapped. Reads further lines while it `is_incomplete`.
+pub fn ask_wrapped_secret(question: &str, is_incomplete: fn(&str) -> bool) -> Result<Zeroizing<String>, CliError> {
+    let _silence = NoEcho::new()?;
+    let mut text = Zeroizing::new(ask(question)?);
+    while is_incomplete(&text) {
+        let line = Zeroizing::new(ask("\nNext line, or Enter if there is none: ")?);
+        if line.is_empty() {
+            break;
+        }
+        text.push_str(&line);
+    }
+    errln!("");
+    Ok(text)
 }
 
 /// A secret from an argument or from the environment. `-` reads it from standard input.

@@ -7,6 +7,8 @@ use std::fmt;
 use std::str::FromStr;
 
 const SCHEME: &str = "licraft+invite://";
+/// `licraft connect`, after the blanks are removed.
+const COMMAND: &str = "licraftconnect";
 const CONNECTION_SCHEMES: [&str; 2] = ["licraft://", "licraft+job://"];
 /// Ends each text in the data. No URL, code or name has a control character.
 const END: u8 = b'\n';
@@ -98,6 +100,10 @@ impl FromStr for Invitation {
     type Err = InvitationError;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
+        // The vendor sends a whole command, and the customer may paste all of it.
+        let text = input::typed::token(text);
+        let command = text.split_once(COMMAND).filter(|(before, _)| !before.contains("://"));
+        let text = command.map_or(text.as_str(), |(_, argument)| argument);
         let rest = pasted::after_scheme(SCHEME, text).ok_or_else(|| InvitationError::of_other(text))?;
         Self::decode(&rest).ok_or(InvitationError::Damaged)
     }
@@ -119,7 +125,9 @@ mod tests {
         let text = invitation.to_string();
         assert_eq!(input::shell::word(&text), text);
         let pasted = format!(" “<{}>”.\r\n", text.replace('-', "–").replace('A', "A\r\n  "));
-        assert_eq!(pasted.parse(), Ok(invitation));
+        for pasted in [pasted, format!("licraft connect {text}"), format!("$ sudo licraft  connect\n'{text}'")] {
+            assert_eq!(pasted.parse(), Ok(invitation.clone()));
+        }
     }
 
     #[test]

@@ -66,7 +66,7 @@ pub fn use_code(
     };
     let Some(code) = known.filter(holds) else {
         let message = "the registration code is not valid: it is unknown, used, revoked, expired, or for another \
-                       virtual account. Check the code and both names, or ask the vendor for a new code";
+                       virtual account. Ask the vendor for a new invitation or code";
         return Err(refused(RefusalReason::CodeInvalid, message));
     };
     let code = Registration { account: Some(by), ..code };

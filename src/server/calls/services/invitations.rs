@@ -146,7 +146,10 @@ fn with_next_step(error: AdminError, vendor: &vendor::Invited) -> AdminError {
             error.with(format!("vendor set id:{} --url {}", vendor.id, input::shell::word(&ignored.url)))
         }
         (Kind::Unreachable, _, None) => error
-            .hint("connect again when central is reachable. On an air-gapped server, exchange files")
+            .hint(
+                "check that central runs, and this server's clock and `proxy` setting, then connect again. On an \
+                 air-gapped server, exchange files",
+            )
             .with("connect --offline"),
         _ => error,
     }
