@@ -123,6 +123,21 @@ fn a_transfer_survives_the_replay_of_its_order() {
 }
 
 #[test]
+fn a_term_that_starts_later_today_points_to_the_clock() {
+    let mut server =
+        Server::selling(seats(), &[term(10, 0, 1, 1), Term { start: day(5).plus(120_000), ..term(10, 5, 9, 2) }]);
+    let mut text = |now: Millis| {
+        server.now = now.0;
+        server.ask(0, 0);
+        let reason = Denial::Unavailable { free: 0, cause: Cause::NotStarted(day(5).plus(120_000)) };
+        let instance = server.state.instances(None).next().unwrap();
+        server.state.denial_text(instance, &RefusedLicense { tag: "BASE".into(), count: 1, reason })
+    };
+    assert!(!text(day(4)).contains("clock"));
+    assert!(text(day(5)).ends_with("That is in 2 min. If the term should have started, check the server's clock."));
+}
+
+#[test]
 fn a_future_term_moves_alone_and_stays() {
     let terms = [term(10, 0, 30, 1), term(10, 30, 600, 1)];
     let mut server = Server::selling(seats(), &terms);

@@ -276,7 +276,17 @@ impl State {
     pub fn denial_text(&self, instance: &Instance, denied: &RefusedLicense) -> String {
         let mut text = self.worded(instance.va, denied, self.deciding_rule(instance, denied).as_deref());
         text.extend(self.cap_use(instance, denied));
+        text.extend(self.start_of_today(denied));
         text
+    }
+
+    /// A term that was sold just now has not started on a server whose clock is slow.
+    fn start_of_today(&self, denied: &RefusedLicense) -> Option<String> {
+        let Denial::Unavailable { cause: Cause::NotStarted(start), .. } = denied.reason else { return None };
+        let minutes = start.0.checked_sub(self.now().0)?.div_ceil(Millis::MINUTE);
+        let is_today = start.day() == self.now().day();
+        is_today
+            .then(|| format!(" That is in {minutes} min. If the term should have started, check the server's clock."))
     }
 
     /// The same for unmet demand.
