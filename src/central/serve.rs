@@ -24,11 +24,11 @@ use machine::Clock;
 use net::{Kind, Limits, Problem, recognise, serve_plain, serve_tls};
 use pki::tls;
 use pki::tls::{Identity, ServerTls};
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::net::{TcpListener, UnixListener};
+use tokio::net::{TcpListener, TcpSocket, UnixListener};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
@@ -194,6 +194,8 @@ fn tls_identity(service: &Service, hosts: &[String], clock: &Clock) -> Result<Id
 }
 
 async fn bind(listen: SocketAddr) -> Result<(TcpListener, SocketAddr), ServeError> {
+    let lacks_ipv6 = listen.ip() == Ipv6Addr::UNSPECIFIED && TcpSocket::new_v6().is_err();
+    let listen = if lacks_ipv6 { (Ipv4Addr::UNSPECIFIED, listen.port()).into() } else { listen };
     let tcp = TcpListener::bind(listen).await.map_err(io(|| format!("listening on {listen}")))?;
     let address = tcp.local_addr().map_err(io(|| format!("listening on {listen}")))?;
     Ok((tcp, address))

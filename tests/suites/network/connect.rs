@@ -11,6 +11,7 @@ impl Site {
     /// Starts a vendor with one customer, and returns the process and the invitation.
     fn start_vendor(&mut self, on: &str, host: &str) -> (usize, String) {
         let process = self.start_central(on, &format!("licraft central start --name Acme --host {host}"));
+        self.run(on, "curl --fail --insecure --silent https://[::1]:9444/healthz");
         self.run(on, "licraft central catalog set BASE --name Base");
         let sale = "licraft central subscription set S --customer Corp --item BASE=7 --paid-until 2090-01-01";
         (process, text(&self.json(on, sale), "invitation"))

@@ -6,7 +6,7 @@ use super::super::output::put;
 use super::{DEFAULT_DIR, ServeArgs, ask, ask_any, caller, failed, nobody_serves, open, serve, unexpected};
 use central::admin::{AdminReply, OperateRequest, PUBLIC_HOST, Request};
 use central::{CentralError, DEFAULT_PORT, Keys, PublicHost, Service, StoreError};
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::{Ipv6Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};
@@ -33,7 +33,7 @@ pub struct Args {
     /// directory of central.
     #[arg(long, value_name = "FILE")]
     root_key: Option<PathBuf>,
-    /// Address and port to listen on. Default: 0.0.0.0:9444.
+    /// Address and port to listen on. Default: [::]:9444, which is all IPv4 and IPv6 addresses.
     #[arg(long, value_name = "ADDR", help_heading = "Advanced")]
     listen: Option<SocketAddr>,
 }
@@ -53,7 +53,7 @@ pub async fn run(dir: &Path, args: Args) -> Result<(), CliError> {
     if dir == Path::new(DEFAULT_DIR) && args.listen.is_none() && has_service() {
         start_service(dir).await?;
     } else if nobody_serves(dir) {
-        let listen = args.listen.unwrap_or((Ipv4Addr::UNSPECIFIED, DEFAULT_PORT).into());
+        let listen = args.listen.unwrap_or((Ipv6Addr::UNSPECIFIED, DEFAULT_PORT).into());
         return serve(dir, ServeArgs { listen, hosts: Vec::new(), metrics: None, shows_public_url: true }).await;
     }
     put(&banner(&public_url(dir).await?, &pki::ca::fingerprint(&super::vendor_string::root(dir)?)));
