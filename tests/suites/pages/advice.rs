@@ -235,9 +235,8 @@ async fn a_denied_user_is_found_only_by_those_who_see_the_virtual_account() {
     let user = User { role: Role::AccountReadOnly, virtual_accounts: vec![lab], ..user("bob", false) };
     scene.gui.done(Command::CreateUser { user });
     let bob = scene.gui.sign_in("bob", PASSWORD).await;
-    for path in
-        ["/", "/search?q=EVE", "/search?q=lab-7", "/reports/denials?q=192.0.2.7", "/reports/order-list", &scene.page]
-    {
+    scene.get("/reports/order-list").await.lacks("SOLVER");
+    for path in ["/", "/search?q=EVE", "/search?q=lab-7", "/reports/denials?q=192.0.2.7", &scene.page] {
         scene.get(path).await.says("deny user eve");
         scene.gui.get(path, &bob).await.lacks("user eve");
     }

@@ -3,6 +3,7 @@
 use super::PoolDay;
 use super::limits::LONGEST_START;
 use super::records::Sequel;
+use crate::allocation::RuleKind;
 use crate::basics::{LicenseId, Millis, VirtualAccountId};
 use crate::history::HISTORY_DAYS;
 use crate::pools::{Pool, UsageTotal};
@@ -247,7 +248,8 @@ impl State {
         peaks.get(1).copied().unwrap_or(0)
     }
 
-    /// The allocation rule in force that has denied or delayed the most requests in the last week, with their number.
+    /// The cap or reservation in force that has denied or delayed the most requests in the last week, with their number.
+    /// Other rules say who may have a license, which has no bearing on how many to buy.
     #[must_use]
     pub fn hindering_rule(&self, va: VirtualAccountId, license: LicenseId) -> Option<(u64, &str)> {
         let first = (va, license, self.today().saturating_sub(WEEK), Default::default());
@@ -261,7 +263,9 @@ impl State {
         rules.into_iter().rfind(|(_, text)| {
             let layers =
                 self.group(&license).iter().filter_map(|id| self.rules(va, *id)).flat_map(|rules| rules.layers());
-            layers.flat_map(|layer| layer.all()).any(|rule| text.contains(&rule.to_string()))
+            let rules = layers.flat_map(|layer| layer.all());
+            let mut quantities = rules.filter(|rule| matches!(rule.kind, RuleKind::Cap | RuleKind::Reserve));
+            quantities.any(|rule| text.contains(&rule.to_string()))
         })
     }
 }

@@ -3,7 +3,7 @@
 use crate::service::Service;
 use crate::settings::number;
 use license::{
-    Alert, AlertKey, AlertKind, Command, LicenseId, MAX_RAISED_ALERTS, Millis, Severity, State, UnmetDemand,
+    Alert, AlertKey, AlertKind, Command, Denial, LicenseId, MAX_RAISED_ALERTS, Millis, Severity, State, UnmetDemand,
     VirtualAccountId,
 };
 use std::cmp::Reverse;
@@ -39,7 +39,9 @@ impl Service {
 
 fn wanted(state: &State, now: Millis) -> Vec<Alert> {
     let mut causes = BTreeMap::<_, Causes<'_>>::new();
-    for demand in state.all_unmet_demands() {
+    // An allow or deny rule that denies a request does what its administrator wants.
+    let is_intended = |demand: &UnmetDemand| matches!(demand.reason, Denial::ByRule | Denial::BorrowingByRule);
+    for demand in state.all_unmet_demands().filter(|demand| !is_intended(demand)) {
         causes.entry((demand.va, demand.license)).or_default().denials.push(demand);
     }
     let minutes = number(state.settings(), "queue-alert-minutes");
