@@ -124,7 +124,7 @@ pub fn cell_text(key: &str, value: &Value) -> String {
     // These can hold a policy, whose stored text has an old word for overage.
     const POLICIES: [&str; 6] = ["rules", "what", "becomes", "before", "after", "detail"];
     static IS_TERMINAL: LazyLock<bool> = LazyLock::new(|| std::io::stdout().is_terminal());
-    let text = text(value, "-");
+    let text = web::words::without_reordering(&text(value, "-")).into_owned();
     if !*IS_TERMINAL || VERBATIM.contains(&key) {
         return text;
     }
@@ -181,7 +181,7 @@ pub fn print_streamed(format: Format, row: &Row, line: &str) {
     match format {
         Format::Json => put(&format!("{}\n", serde_json::to_string(row).unwrap_or_default())),
         Format::Plain => put(&(row.plain() + "\n")),
-        Format::Table => put(&format!("{line}\n")),
+        Format::Table => put(&format!("{}\n", web::words::without_reordering(line))),
     }
 }
 

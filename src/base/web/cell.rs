@@ -30,7 +30,7 @@ macro_rules! facts {
 fn escaped(text: &str) -> String {
     let mut html = String::with_capacity(text.len());
     // Writing to a `String` cannot fail.
-    Html.write_escaped_str(&mut html, text).map(|()| html).unwrap_or_default()
+    Html.write_escaped_str(&mut html, &super::words::without_reordering(text)).map(|()| html).unwrap_or_default()
 }
 
 pub fn link(value: impl Into<Cell>, href: impl AsRef<str>) -> Cell {
@@ -48,7 +48,7 @@ pub fn linked(text: &str, names: &[(String, String)]) -> Cell {
     let (mut html, mut names) = (String::new(), names.iter().filter(|(name, _)| !name.is_empty()).collect::<Vec<_>>());
     let worded = super::words::for_reader(text);
     let mut rest = &*worded;
-    while let Some((before, (code, after))) = rest.split_once('`').and_then(|(a, b)| Some((a, b.split_once('`')?))) {
+    while let Some((before, code, after)) = first_code(rest) {
         match steps::page_for(code) {
             Some((title, href)) => {
                 html.extend([with_links(&steps::before_link(before), &mut names), link(title, href).html])
@@ -58,6 +58,18 @@ pub fn linked(text: &str, names: &[(String, String)]) -> Cell {
         rest = after;
     }
     Cell { html: html + &with_links(rest, &mut names), text: text.to_owned(), ..Cell::default() }
+}
+
+/// The first whole words between backticks, with the text before and after them. A backtick in a name that a product
+/// has sent must not change the look of other words.
+fn first_code(text: &str) -> Option<(&str, &str, &str)> {
+    text.match_indices('`').find_map(|(at, _)| {
+        let before = &text[..at];
+        let (code, after) = text[at + 1..].split_once('`')?;
+        let is_inside_word = before.ends_with(char::is_alphanumeric) || after.starts_with(char::is_alphanumeric);
+        let is_words = !code.is_empty() && code.trim() == code;
+        (is_words && !is_inside_word).then_some((before, code, after))
+    })
 }
 
 fn with_links(mut text: &str, names: &mut Vec<&(String, String)>) -> String {
@@ -213,6 +225,16 @@ mod tests {
     fn a_csv_field_is_never_a_formula() {
         let fields: Vec<_> = cells!["Base", "a,\"b\"", "=1+1", -5_000_i64].iter().map(Cell::csv).collect();
         assert_eq!(fields, ["Base", "\"a,\"\"b\"\"\"", "'=1+1", "-5000"]);
+    }
+
+    #[test]
+    fn a_name_neither_styles_nor_reorders_the_text_around_it() {
+        for name in ["bob`styled`x", "`bob", "bob`", "`"] {
+            let html = prose(&format!("From {name} on vm. Run `licraft ha start`.")).html;
+            assert_eq!(html, format!("From {name} on vm. Run <code>licraft ha start</code>."));
+        }
+        let cell = Cell::from("ann\u{202e}evil");
+        assert_eq!((&*cell.html, &*cell.text), ("ann[U+202E]evil", "ann\u{202e}evil"));
     }
 
     #[test]

@@ -115,6 +115,16 @@ fn replace_clause(text: &mut String, start: &str, words: &str) {
     text.replace_range(at..end, words);
 }
 
+/// Spells out the characters that would reverse the text after them. Products can send them in any name.
+#[must_use]
+pub fn without_reordering(text: &str) -> Cow<'_, str> {
+    let reorders = |c: char| matches!(c, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
+    if !text.contains(reorders) {
+        return text.into();
+    }
+    text.chars().map(|c| if reorders(c) { format!("[U+{:04X}]", u32::from(c)) } else { c.to_string() }).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use crate::preferences::PagePreferences;
