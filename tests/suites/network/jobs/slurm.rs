@@ -114,7 +114,11 @@ fn the_remote_license_count_follows_the_desktops() {
         slurm.until("scontrol show licenses", &format!("Total={count} "));
     };
     updates_to(2);
-    updates_to(2);
+    for (rule, count) in [("--label other 1", 1), ("--label batch 1", 1), ("--label other --remove", 2)] {
+        farm.cluster.json(PRIMARY, &Vec::from_iter(format!("rules reserve SOLVER {rule}").split(' ')));
+        updates_to(count);
+    }
+    farm.cluster.json(PRIMARY, &["rules", "reserve", "SOLVER", "--label", "batch", "--remove"]);
     let [mut ann, mut bob] = ["ann", "bob"].map(|name| farm.start(name, "", WORK));
     until("both desktops", || farm.names("seat list").len() == 2);
     updates_to(1);
