@@ -220,6 +220,8 @@ fn describe(made: &CreateTokenReply) {
         if variable != plain {
             errln!("If the product does not find this variable, set {plain} instead.\n");
         }
+    } else {
+        errln!("The connection string is not printed into a pipe or a log. In a script, add `-o json` to get it.");
     }
 }
 

@@ -85,7 +85,9 @@ impl Cluster {
         }
         // A node closes the connection without an answer if it does not know the identity.
         let error = AdminError::new(Kind::Unreachable, "no node of the hosting cluster answers");
-        Err(error.because(failures.join("; ")).hint("check the cluster, and that the admin identity is still valid"))
+        let hint = "check the cluster, that each endpoint is a node's own address as `licraft ha status` shows it, and \
+                    that the admin identity is still valid";
+        Err(error.because(failures.join("; ")).hint(hint))
     }
 
     /// Repeats the call while the active node changes. See [`call!`].
