@@ -1,5 +1,33 @@
 //! Runs a story: a fixed series of faults, commands and expectations, under the usual workload and checks.
-//! `docs/simulation.md` lists the steps.
+//!
+//! In these steps, `NODES` is a comma-separated list, `all`, `active` or `standby`:
+//!
+//! - `NODES $ ARGUMENTS => TEXT => NOT TEXT`: runs a command that must succeed, and checks its output. Use `!` instead
+//!   of `$` to expect failure, or `?` to retry until the output matches.
+//! - `NODE & ARGUMENTS`; `background succeeds TEXT`, `background fails TEXT`: starts a command in the background; waits
+//!   for its result. `TEXT` is optional.
+//! - `NODES has-stalled-client`: opens a connection to the admin socket, which sends nothing until the scenario ends.
+//! - `NODES says`, `alerts`, `clears` `TEXT`: waits for the status verdict, for an alert, or for the alert to clear.
+//! - `NODES serves`; `NODES is-ready`, `idles`; `normal`: waits until a node serves; checks whether it serves right
+//!   now; waits for all nodes to become normal without operator action.
+//! - `NODE reports-gap FROM..TO`; `no-workload`: checks the last interruption in `ha history`, in seconds; pauses the
+//!   products and administrators until the scenario ends.
+//! - `NODES dies`, `crashes`, `terminates`, `starts`, `joins`: a power cut, `kill -9`, SIGTERM, a start, provisioning.
+//! - `NODES moves NUMBER`, `announces`, `resolver down`: new addresses, their DNS records, a dead resolver until
+//!   `resolver healthy`.
+//! - `NODES freezes`, `clock SECONDS`, `syncs MILLISECONDS`, `loses public`, `loses private`, `loses both`,
+//!   `cannot-send-to NODES`, `cannot-reach NODE`, `is-away MILLISECONDS`, `drops PERCENT %`, `meets-impostor`,
+//!   `stalls`, `commands fail`, `commands lie`, `blocks PORT from NODES`; `gateway dies`, `products miss NODE`: faults
+//!   that last until `heal`. An impostor is a second machine with the gateway's address.
+//! - `fence takes SECONDS`, `add takes SECONDS`, `remove takes SECONDS`: sets how long the fence command or a hook
+//!   needs.
+//! - `served within SECONDS`, `fencings COUNT`, `activations at-most COUNT`, `NODES keeps-aside COUNT`: checks the
+//!   interruption, how often a node was fenced or has become active, and the set-aside data.
+//! - `add-channel`; `notified COUNT TEXT`: adds a syslog channel; waits until exactly so many notifications have this
+//!   text.
+//! - `repeat COUNT STEP; STEP`: repeats steps.
+//! - `accept-data-loss`, `allow-split-brain`, `NODES retires`; `wait SECONDS`: declares an exception to the checks;
+//!   lets virtual time pass.
 
 use crate::Options;
 use crate::dns::{self, Resolver};

@@ -22,7 +22,7 @@ pub const NODE: Topics = &[
     ("/notices", "notices.md"),
     ("/offline", "offline.md#offline-activation"),
     ("/password", "users.md#local-users"),
-    ("/preferences", "pages.md#common-tasks"),
+    ("/preferences", "pages.md#navigation-and-search"),
     ("/privacy", "privacy.md"),
     ("/product-instances", "licenses.md#product-instances"),
     ("/register", "licenses.md#tokens"),
