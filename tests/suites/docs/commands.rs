@@ -8,11 +8,37 @@ const INTRODUCTION: &str = "\
 # Commands
 
 `licraft COMMAND --help` and the manual pages explain each option, and have examples. They also have the advanced
-options, which this page omits. Options in brackets can be left out.
+options, which this page omits. Options in brackets can be left out. A command that asks for confirmation takes `--yes`.
 
 Exit codes: 0 success, 1 failure, 2 usage error, 3 prevented by cluster state. `licraft check` uses the exit codes of a
 Nagios plug-in.
 ";
+
+/// Optional arguments that many commands share. A row has only the name of the set.
+const OPTION_SETS: [(&str, &[&str]); 5] = [
+    ("SCOPE", &["account", "virtual-account"]),
+    ("BOOKING", &["reference", "dry-run", "ordered-on"]),
+    ("END", &["last-day", "days", "months", "years"]),
+    (
+        "POLICY",
+        &[
+            "overage",
+            "grace",
+            "versions",
+            "maintenance-until",
+            "lease",
+            "copies",
+            "attribute",
+            "no-attributes",
+            "borrow",
+            "counted-by",
+            "meter",
+            "first-report",
+            "report-every",
+        ],
+    ),
+    ("AGENT", &["dir", "connection", "user", "label", "to-file"]),
+];
 
 pub fn program() -> Command {
     let mut program = licraft::cli::definition();
@@ -58,14 +84,32 @@ fn shared_options(command: &Command, parent: Option<&Command>) -> String {
     if rows.is_empty() { rows } else { table(&["option of all these commands", "default", "meaning"]) + &rows }
 }
 
+/// The arguments of `command` for these options, if it has all of them and requires none.
+fn option_set<'a>(command: &'a Command, options: &[&str]) -> Option<Vec<&'a Arg>> {
+    let find = |long: &&str| arguments(command).find(|arg| arg.get_long() == Some(long) && !arg.is_required_set());
+    options.iter().map(find).collect()
+}
+
+/// The options of a set, as the first command that has it writes them.
+fn set_usage(command: &Command, options: &[&str]) -> Option<String> {
+    let own = option_set(command, options).map(|set| Vec::from_iter(set.into_iter().map(usage)).join(" "));
+    own.or_else(|| subcommands(command).find_map(|sub| set_usage(sub, options)))
+}
+
 /// One row for `command` if it can be run, and for each command below it.
 fn rows(name: &str, command: &Command) -> String {
-    let own = arguments(command).filter(|arg| !arg.is_global_set() && !is_advanced(arg));
-    let own: Vec<_> =
+    let sets =
+        Vec::from_iter(OPTION_SETS.iter().filter_map(|(set, options)| Some((set, option_set(command, options)?))));
+    let is_in_set = |arg: &Arg| sets.iter().any(|(_, members)| members.contains(&arg));
+    let is_listed = |arg: &&Arg| !arg.is_global_set() && !is_advanced(arg) && !is_in_set(arg);
+    let own = arguments(command).filter(is_listed).filter(|arg| arg.get_long() != Some("yes"));
+    let mut own: Vec<_> =
         own.map(|arg| if arg.is_required_set() { usage(arg) } else { format!("[{}]", usage(arg)) }).collect();
+    let end = own.iter().position(|usage| usage.starts_with("[-- ")).unwrap_or(own.len());
+    own.splice(end..end, sets.iter().map(|(set, _)| format!("[{set}]")));
     let mut text = String::new();
     if !command.is_subcommand_required_set() {
-        text += &row(&[&code(name), &code(own.join(" ")), &about(command)]);
+        text += &row(&[&code(format!("{name} {}", own.join(" ")).trim_end()), &about(command)]);
     }
     subcommands(command).fold(text, |text, sub| text + &rows(&format!("{name} {}", sub.get_name()), sub))
 }
@@ -82,10 +126,14 @@ fn variables(command: &Command) -> Vec<(String, String)> {
 
 #[test]
 fn the_reference_has_every_command() {
-    let (program, head) = (program(), table(&["command", "arguments", "what it does"]));
+    let (program, head) = (program(), table(&["command", "what it does"]));
     let mut text = format!("{INTRODUCTION}{}{}", shared_options(&program, None), table(&["variable", "stands for"]));
     for (variable, option) in std::collections::BTreeSet::from_iter(variables(&program)) {
         text += &row(&[&variable, &option]);
+    }
+    text += &table(&["set of options", "stands for any of"]);
+    for (set, options) in OPTION_SETS {
+        text += &row(&[&code(set), &code(set_usage(&program, options).unwrap())]);
     }
     let (groups, single): (Vec<_>, Vec<_>) = subcommands(&program).partition(|command| command.has_subcommands());
     text += &format!("\n## Single commands\n{head}");

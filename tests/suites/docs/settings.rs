@@ -28,7 +28,8 @@ separate the items of a list, and an empty value removes the key.
 fn server_settings() -> String {
     let mut text = table(&["group", "name", "value", "default", "meaning"]);
     for (group, settings) in GROUPS {
-        for setting in settings {
+        for (index, setting) in settings.iter().enumerate() {
+            let group = if index == 0 { group } else { "" };
             let value = match setting.input {
                 Input::Text | Input::Elsewhere(_) => "text".into(),
                 Input::OneOf(names) => names.join(", "),
