@@ -9,6 +9,7 @@ mod host_failure;
 mod lists;
 mod peers;
 mod sides;
+mod takeover;
 
 use crate::generator::Generator;
 use crate::report::table;
@@ -53,6 +54,9 @@ struct Args {
     /// The binary of benches/signed_postgres, for the part peers.
     #[arg(long, value_name = "SERVICE")]
     signed_postgres: Option<PathBuf>,
+    /// A directory with the Python SDK, for the part takeover.
+    #[arg(long, value_name = "DIR")]
+    python_sdk: Option<PathBuf>,
     /// The directory for the results.
     #[arg(long, value_name = "DIR", default_value = "target/headline")]
     out: PathBuf,
@@ -66,6 +70,7 @@ enum Part {
     Peers,
     Cost,
     Holders,
+    Takeover,
     Failover,
     Growth,
     Lists,
@@ -140,6 +145,7 @@ pub fn run(args: &[String]) -> Result<()> {
             Part::Peers => peers::measure(&run, &mut clusters.licraft),
             Part::Cost => cost::measure(&run, &mut clusters),
             Part::Holders => holders::measure(&run),
+            Part::Takeover => takeover::measure(&run),
             Part::Failover => failover::measure(&run, &mut clusters),
             Part::Growth => growth::measure(&run, &mut clusters.licraft).map(|(section, installation)| {
                 grown = Some(installation);

@@ -7,22 +7,8 @@ use std::process::Stdio;
 use testkit::cluster::{CLIENT, Cluster, PRIMARY, text, until};
 use testkit::lab::Net;
 
-/// Requests a license in a tight loop, and prints the longest time without a grant in milliseconds.
-const PRODUCT: &str = "
-import licraft, sys, tempfile, time
-with tempfile.TemporaryDirectory() as directory, licraft.Agent(directory, pid='P', software_version='1') as agent:
-    agent.register()
-    agent.request({'BASE': 1})
-    print('ready', flush=True)
-    begun = last = time.monotonic()
-    longest = 0
-    while last - begun < 4:
-        agent.request({'BASE': 1})
-        now = time.monotonic()
-        longest, last = max(longest, now - last), now
-    agent.deregister()
-print(longest * 1000)
-";
+const PRODUCT: &str = include_str!("product.py");
+const PRODUCT_SECONDS: &str = "4";
 
 /// Each side is a licraft program, and a Python interpreter that has its SDK.
 pub fn compare(sides: [[&str; 2]; 2], rounds: usize) {
@@ -38,7 +24,10 @@ fn one_trial(cluster: &Cluster, python: &str) -> f64 {
     let token = cluster.json(PRIMARY, &["token", "create", "--account", "TEST-1"]);
     let active = cluster.active();
     let mut command = cluster.host(CLIENT).command(python);
-    command.args(["-c", PRODUCT]).env("LICRAFT_CONNECTION", text(&token, "connection")).stdout(Stdio::piped());
+    command
+        .args(["-c", PRODUCT, PRODUCT_SECONDS])
+        .env("LICRAFT_CONNECTION", text(&token, "connection"))
+        .stdout(Stdio::piped());
     let mut product = command.spawn().unwrap();
     let mut lines = BufReader::new(product.stdout.take().unwrap()).lines().map(Result::unwrap);
     assert_eq!(lines.next().unwrap(), "ready");
