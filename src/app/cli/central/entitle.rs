@@ -28,7 +28,8 @@ use std::path::Path;
   licraft central entitle --smart-account Example --virtual-account Default --license LIC_SEAT --versions 4.x
 
 Omitted options keep their values. The quantity replaces that of the term with the same last day, from now or from
---term-start on; without such a term, it adds one. To sell, renew or cancel, use `licraft central subscription set`.")]
+--term-start on; without such a term, it adds one. A term that starts when another ends counts as its renewal. Without
+--term-end, it is the perpetual quantity. To sell, renew or cancel, use `licraft central subscription set`.")]
 pub struct Args {
     /// The customer.
     #[arg(long, value_name = "NAME")]

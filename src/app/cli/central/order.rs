@@ -25,8 +25,8 @@ use std::path::Path;
   licraft central order renew INV-1 --last-day 2029-12-31 --reference INV-2
   licraft central order book --smart-account Example
 
-Days are written YYYY-MM-DD, in UTC. The first and the last day belong to the term. The simpler way to sell is
-`licraft central subscription set`.")]
+Days are written YYYY-MM-DD, in UTC. The first and the last day belong to the term. A reference identifies the order in
+later commands, and is unique across all customers. The simpler way to sell is `licraft central subscription set`.")]
 pub struct Args {
     #[command(subcommand)]
     verb: Verb,
@@ -44,16 +44,29 @@ enum Verb {
       --license LIC_BASE=100 --license LIC_SEAT=20 --last-day 2028-12-31 --reference INV-1
 
 Licenses and their policies come from the catalog; see `licraft central catalog set`. A tag that is not in it needs
---name.
+--name. Without an end, the license is perpetual. A customer can have 1,000 current and future terms of a license.
 
-The policy options make an exception for this customer. They start and end with this order, unless its tag is new to
-the catalog. Name, substitution and export control are for all of the customer's licenses with this tag."
+Policy options make an exception for this customer. They start and end with this order and its renewals, unless its tag
+is new to the catalog:
+- They apply to all of the customer's licenses with this tag. If two orders set the same option, the newest sale wins.
+  To upgrade only some licenses, sell another tag.
+- A new order cannot tighten the overage, grace, version or maintenance options of an active order. Use
+  `licraft central entitle` instead.
+- When the last order expires, its options stay through the grace period, and its restrictions stay until the next
+  order starts. A maintenance date survives an expiry, but not a cancellation.
+- A name, export control and substitution outlast the order."
     )]
     Add(Box<AddArgs>),
     /// Renew an order. The renewal starts when the order, or its latest renewal, expires.
     #[command(group(ArgGroup::new("length").args(["last_day", "days", "months", "years"]).required(true)), after_help = "Examples:
   licraft central order renew INV-1 --years 1 --reference INV-2
-  licraft central order renew ord_1 --line 2 --days 30 --quantity 15")]
+  licraft central order renew ord_1 --line 2 --days 30 --quantity 15
+
+A renewal fills the gap that a cancelled renewal has left, if it fits. One that would lie entirely in the past needs
+--first-day. Monthly terms keep their original day: from January 31, they end on February 28, March 30 and April 30.
+
+A trial that you renew for a longer term gets the catalog's policy, unless you pass --rules keep. A trial is a short
+order without a grace period, or one with an attribute value `trial`.")]
     Renew {
         #[command(flatten)]
         of: Target,
@@ -72,7 +85,9 @@ the catalog. Name, substitution and export control are for all of the customer's
     /// Change the quantity or the last day of an order line. Its renewals are not affected.
     #[command(group(ArgGroup::new("new").required(true).multiple(true)), after_help = "Examples:
   licraft central order change INV-1 --quantity 110 --from 2028-07-01
-  licraft central order change ord_1 --line 2 --last-day 2029-01-31")]
+  licraft central order change ord_1 --line 2 --last-day 2029-01-31
+
+Past days do not change. A new quantity replaces the changes that were scheduled for later days.")]
     Change {
         #[command(flatten)]
         of: Target,

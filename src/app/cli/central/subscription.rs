@@ -22,7 +22,10 @@ use std::path::Path;
   licraft central subscription set SUB-1 --customer C-1 --item LIC_BASE=10 --paid-until 2028-12-31
   licraft central subscription show SUB-1
 
-`set` is all that you need. The other commands change one part of a subscription, or of an order with its renewals.")]
+`set` is all that you need. The other commands change one part of a subscription, or of an order with its renewals.
+Each license of a subscription is a line of its first order. Unlike with `set`, a grace period follows a cancellation,
+reduction or suspension that they book. With --final, none follows the cancellation, or any reduction of that line and
+its renewals.")]
 pub struct Args {
     #[command(subcommand)]
     verb: Verb,
