@@ -5,6 +5,7 @@ extern crate self as web;
 
 pub mod assets;
 pub mod attempts;
+pub mod body;
 pub mod cell;
 pub mod directory;
 pub mod fields;

@@ -27,8 +27,13 @@ use documents::MAX_DOCUMENT_BYTES;
 use net::{Peer, Problem, recognise};
 use route::Group;
 use serde::de::DeserializeOwned;
+use std::time::Duration;
 use std::time::Instant;
+use web::body::{BodyLimits, read_to_end};
 use web::routing::get;
+
+/// A customer may upload a request file over a slow line.
+const UPLOAD_PATIENCE: Duration = Duration::from_secs(600);
 
 /// The path prefix of the API.
 pub const BASE: &str = "/api/v1";
@@ -62,6 +67,7 @@ pub fn router(shared: Shared) -> Router {
         .layer(middleware::from_fn_with_state(shared.clone(), admit))
         .route(&at("/openapi.json"), get(|| async { Json(openapi::document(&groups())) }))
         .layer(DefaultBodyLimit::max(MAX_DOCUMENT_BYTES))
+        .layer(middleware::from_fn_with_state(BodyLimits::new(MAX_DOCUMENT_BYTES, UPLOAD_PATIENCE), read_to_end))
         .with_state(shared)
 }
 

@@ -3,7 +3,6 @@
 //!
 //! Errors are problem details (RFC 9457). `/api/v1/openapi.json` describes all calls (OpenAPI 3.1).
 
-mod body;
 mod condition;
 mod examples;
 mod extract;
@@ -31,6 +30,7 @@ use pki::sha256;
 use std::sync::{Arc, LazyLock};
 use tokio::sync::Mutex;
 use tonic::metadata::MetadataValue;
+use web::body::{BodyLimits, read_to_end};
 
 /// The largest normal body: a list of tokens to revoke, or a certificate with its chain.
 const MAX_BODY: usize = 64 * 1024;
@@ -126,7 +126,7 @@ pub fn router(context: RestContext) -> Router {
     // Some scripts use all calls under another path, and expect status 403 for a call without a token.
     let backend = Router::new().nest("/backend", routes.clone()).layer(map_response(unauthorized_is_forbidden));
     let routes = routes.merge(backend).layer(from_fn_with_state(app.clone(), only_where_active));
-    routes.layer(from_fn(body::read_to_end)).with_state(app)
+    routes.layer(from_fn_with_state(BodyLimits::new(MAX_RESPONSE, web::form::PATIENCE), read_to_end)).with_state(app)
 }
 
 /// The document takes megabytes while it is made, and few ask for it. So it is not made at the start.

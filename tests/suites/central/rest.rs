@@ -256,3 +256,22 @@ async fn a_shop_can_repeat_each_call() {
     assert_eq!(customer.ok("GET", "/order-book?limit=2", None).await["order-book"].as_array().unwrap().len(), 2);
     assert_eq!(customer.refused("POST", "/orders", Some(order)).await.0, 403);
 }
+
+/// Otherwise, the next request on the connection would fail without a reason.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_refusal_waits_for_the_body_and_keeps_the_connection() {
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+    let central = Central::start().await;
+    let tls =
+        tokio_rustls::TlsConnector::from(Arc::new(licraft::pki::tls::client_config([central.root().der()]).unwrap()));
+    let tcp = tokio::net::TcpStream::connect(central.running.as_ref().unwrap().address).await.unwrap();
+    let mut stream = tls.connect("127.0.0.1".try_into().unwrap(), tcp).await.unwrap();
+    let body = " ".repeat(1 << 20);
+    let refused =
+        format!("POST /api/v1/invitations HTTP/1.1\r\nHost: a\r\nContent-Length: {}\r\n\r\n{body}", body.len());
+    stream.write_all(refused.as_bytes()).await.unwrap();
+    stream.write_all(b"GET /healthz HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n").await.unwrap();
+    let mut responses = String::new();
+    stream.read_to_string(&mut responses).await.unwrap();
+    assert!(responses.starts_with("HTTP/1.1 401") && responses.contains("HTTP/1.1 200"), "{responses}");
+}

@@ -1,9 +1,9 @@
 //! Reads the whole body before an answer is sent. Many clients send the whole body first, and would otherwise see a
-//! broken connection after an early refusal. All bodies have the same time limit, so that slow clients hold no memory.
+//! broken connection after an early refusal. Each body has a time limit, so that slow clients hold no memory.
 
-use super::MAX_RESPONSE;
+use crate::form::PATIENCE;
 use axum::body::{Body, BodyDataStream, Bytes, HttpBody};
-use axum::extract::Request;
+use axum::extract::{Request, State};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use futures::StreamExt;
@@ -12,8 +12,23 @@ use net::Problem;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll};
-use tokio::time::{Sleep, sleep};
-use web::form::PATIENCE;
+use std::time::Duration;
+use tokio::time::{Sleep, sleep, timeout};
+
+/// The size of the largest body that a call accepts, and the time in which it must arrive.
+#[derive(Clone, Copy)]
+#[non_exhaustive]
+pub struct BodyLimits {
+    largest: usize,
+    patience: Duration,
+}
+
+impl BodyLimits {
+    #[must_use]
+    pub const fn new(largest: usize, patience: Duration) -> Self {
+        Self { largest, patience }
+    }
+}
 
 /// The rest of a body that still arrives.
 struct Incoming {
@@ -36,26 +51,31 @@ impl Incoming {
 }
 
 /// Reads the rest of the body before the answer is sent.
-pub async fn read_to_end(request: Request, next: Next) -> Response {
+pub async fn read_to_end(State(limits): State<BodyLimits>, request: Request, next: Next) -> Response {
     if request.body().is_end_stream() {
         return next.run(request).await;
     }
     let (head, body) = request.into_parts();
-    let (pieces, end) = (body.into_data_stream().fuse(), Box::pin(sleep(PATIENCE)));
+    let (pieces, end) = (body.into_data_stream().fuse(), Box::pin(sleep(limits.patience)));
     let body = Arc::new(Mutex::new(Incoming { pieces, end, late: false }));
     let shared = body.clone();
     let pieces = poll_fn(move |context| lock(&shared).poll_next(context));
     let answer = next.run(Request::from_parts(head, Body::from_stream(pieces))).await;
     if lock(&body).late {
-        return Problem::late(PATIENCE).into_response();
+        return Problem::late(limits.patience).into_response();
     }
     let mut rest = poll_fn(|context| lock(&body).poll_next(context));
-    // No call accepts more.
-    let mut read = 0;
-    while read <= MAX_RESPONSE
-        && let Some(Ok(piece)) = rest.next().await
-    {
-        read += piece.len();
+    let discard = async {
+        let mut read = 0;
+        while read <= limits.largest
+            && let Some(Ok(piece)) = rest.next().await
+        {
+            read += piece.len();
+        }
+    };
+    // A stranger must not get the time that an accepted upload has.
+    if timeout(PATIENCE, discard).await.is_err() {
+        tracing::debug!("the body of a refused request did not arrive in time");
     }
     answer
 }
