@@ -84,12 +84,14 @@ fn an_operator_imports_500_customers_and_adds_a_webhook() {
         assert_eq!(row.smart_account, format!("Müller {}", row.purchased["BASE"]));
         assert!(row.virtual_account.unwrap() == "Süd" && row.licenses[0].terms_in_words().contains("2999-04-03"));
     }
+    browser.press("Another file");
     upload(sheet(|n| n.to_string()));
     answer();
     browser.until_says("Nothing to import. Central already had 500 rows.");
 
     // Central does not trust its own certificate, so it is a receiver that fails.
     browser.press("Webhooks");
+    browser.press("Add a webhook");
     browser.fill("#url", &origin);
     browser.fill("#name", "shop");
     sees("No webhooks yet", "central-webhooks-new");
