@@ -45,6 +45,10 @@ pub fn section(program: &Command) -> String {
     for (old, new) in old_names(program) {
         by_new.entry(new).or_default().push(code(old));
     }
+    // These keep their verb, so one row has them all.
+    let moved = by_new.extract_if(.., |new, old| old[..] == [code(new.replacen("rules ", "seat ", 1))]);
+    let verbs = Vec::from_iter(moved.map(|(new, _)| code(new.trim_start_matches("rules ")))).join(", ");
+    by_new.insert("rules VERB".into(), vec![format!("`seat VERB` for {verbs}")]);
     let rows: String = by_new.iter().map(|(new, old)| row(&[&old.join(", "), &code(new)])).collect();
     format!(
         "\n## Old names\n\nThese keep working, with the same arguments as before.\n{}{rows}",
