@@ -10,6 +10,10 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use web::view::counted;
 
+/// From this data format version on, no node raises the alert for an allow or deny rule. Before it, the alert would come
+/// and go with each change of the active node.
+const QUIET_RULES_VERSION: u64 = 10;
+
 /// The causes of one alert: for a pool, or for all unknown tags of a virtual account.
 #[derive(Default)]
 struct Causes<'a> {
@@ -40,7 +44,9 @@ impl Service {
 fn wanted(state: &State, now: Millis) -> Vec<Alert> {
     let mut causes = BTreeMap::<_, Causes<'_>>::new();
     // An allow or deny rule that denies a request does what its administrator wants.
-    let is_intended = |demand: &UnmetDemand| matches!(demand.reason, Denial::ByRule | Denial::BorrowingByRule);
+    let is_quiet = state.data_version() >= QUIET_RULES_VERSION;
+    let is_intended =
+        |demand: &UnmetDemand| is_quiet && matches!(demand.reason, Denial::ByRule | Denial::BorrowingByRule);
     for demand in state.all_unmet_demands().filter(|demand| !is_intended(demand)) {
         causes.entry((demand.va, demand.license)).or_default().denials.push(demand);
     }
@@ -105,4 +111,22 @@ fn alert(
         action: format!("{remedy}`licraft report show denials` shows who needs them, and why."),
         acknowledged: None,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use fixtures::workloads::{JobPool, TAG};
+    use license::RuleKind;
+
+    #[test]
+    fn a_cap_raises_the_alert_and_a_deny_rule_does_not() {
+        for (kind, alerts) in [(RuleKind::Deny, 0), (RuleKind::Cap, 1)] {
+            let mut pool = JobPool::new(2);
+            pool.rule(kind, "eve", Some(0));
+            let job = pool.start("lab-7", "");
+            assert!(pool.request(job, "eve", (TAG, 1), false).is_some());
+            assert_eq!(wanted(&pool.state, Millis(pool.now)).len(), alerts, "{kind:?}");
+        }
+    }
 }
