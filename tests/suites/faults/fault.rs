@@ -135,6 +135,8 @@ pub struct Site {
     pub faults: BTreeMap<Node, Fault>,
     /// How often a node was killed or frozen. It cannot remove its address then, so the kernel does within a second.
     pub abandoned_addresses: u64,
+    /// How often a data node was removed, which rotates the keys.
+    pub rotations: std::cell::Cell<u32>,
 }
 
 impl Drop for Site {
@@ -155,7 +157,7 @@ impl Site {
         // The test itself reads files of the primary, so it needs a normal disk.
         let with_disk = nodes.iter().filter(|node| [SECONDARY, THIRD].contains(*node));
         let disks = with_disk.map(|node| (*node, TestDisk::of(&mut cluster, node))).collect();
-        Self { cluster, disks, nodes, faults: BTreeMap::new(), abandoned_addresses: 0 }
+        Self { cluster, disks, nodes, faults: BTreeMap::new(), abandoned_addresses: 0, rotations: 0.into() }
     }
 
     pub fn kill(&mut self, node: &str) {

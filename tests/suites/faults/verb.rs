@@ -5,7 +5,7 @@ use super::promise::Promise;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use std::process::Command;
-use testkit::cluster::{VIP, path};
+use testkit::cluster::{VIP, WITNESS, path};
 
 /// A command, or a mistake.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -79,6 +79,12 @@ impl Site {
         let (Some(active), Some(node), true) = (&promise.active, others.choose(random), self.faults.is_empty()) else {
             return;
         };
+        // "A connection string outlasts five rotations" (docs/certificates.md), and these products never get another.
+        let rotations = self.rotations.get() + u32::from(**node != WITNESS);
+        if rotations > 5 {
+            return;
+        }
+        self.rotations.set(rotations);
         self.cluster.run(active, &["ha", "remove", node, "--yes"]);
         self.cluster.join_by(active, node, &["--replace"]);
         self.cluster.normal();
