@@ -75,10 +75,13 @@ impl Site {
 
     /// Only without faults. Otherwise it would wait for nodes that are repaired later.
     fn replace(&self, promise: &Promise, random: &mut StdRng) {
-        let others: Vec<&Node> = self.nodes.iter().filter(|node| promise.active.as_deref() != Some(**node)).collect();
-        let (Some(active), Some(node), true) = (&promise.active, others.choose(random), self.faults.is_empty()) else {
+        if promise.active.is_none() || !self.faults.is_empty() {
             return;
-        };
+        }
+        // Just after a switchover, a standby's status may still name the former active node.
+        let active = &self.cluster.active();
+        let others: Vec<&Node> = self.nodes.iter().filter(|node| active != **node).collect();
+        let node = others.choose(random).unwrap();
         // "A connection string outlasts five rotations" (docs/certificates.md), and these products never get another.
         let rotations = self.rotations.get() + u32::from(**node != WITNESS);
         if rotations > 5 {
