@@ -3,7 +3,7 @@
 
 use crate::api::{AdminReply, AdminRequest, Reply, Request};
 use crate::caller::Caller;
-use crate::jobs::{deliver_events, deliver_to_cluster, run_daily_backups, run_timer};
+use crate::jobs::{deliver_events, deliver_to_cluster, follow_cluster_ca, run_daily_backups, run_timer};
 use crate::metrics::{METRICS_PATH, metrics_page};
 use crate::public_url::{certified_hosts, remember_served};
 use crate::refusal::{CentralError, Refusal};
@@ -176,6 +176,7 @@ pub async fn start(
     tasks.spawn(run_timer(shared.clone()));
     tasks.spawn(deliver_events(shared.clone()));
     tasks.spawn(deliver_to_cluster(shared.clone()));
+    tasks.spawn(follow_cluster_ca(shared.clone()));
     tasks.spawn(serve_tls(tcp, tls.clone(), documents, LIMITS, stop.clone()));
     tasks.spawn(renew_certificate(shared, tls, hosts.to_vec(), clock, stop.clone()));
     let stopped = stop.clone();

@@ -2,7 +2,7 @@
 
 use net::{AdminError, KIND_KEY, Kind};
 use proto::Stub;
-use proto::admin::{ClusterClient, StatusRequest};
+use proto::admin::{CertificatesClient, ClusterClient, ShowCertificatesRequest, StatusRequest};
 use reqwest::Url;
 use rustls_pki_types::ServerName;
 use std::sync::Arc;
@@ -88,6 +88,15 @@ impl Cluster {
         let hint = "check the cluster, that each endpoint is a node's own address as `licraft ha status` shows it, and \
                     that the admin identity is still valid";
         Err(error.because(failures.join("; ")).hint(hint))
+    }
+
+    /// The certificate of the current cluster CA, as PEM.
+    pub(crate) async fn current_ca(&self) -> Result<String, AdminError> {
+        let shown = call!(self, CertificatesClient::show, ShowCertificatesRequest::default()).await?;
+        let authorities = pki::ca::certificates_from_pem(shown.authorities.as_bytes())
+            .map_err(|error| AdminError::new(Kind::Internal, error.to_string()))?;
+        // The cluster CA comes first. A second one belongs to a vendor, who must not be able to pose as a node.
+        Ok(pki::ca::certificates_pem(authorities.first().map(Vec::as_slice)))
     }
 
     /// Repeats the call while the active node changes. See [`call!`].

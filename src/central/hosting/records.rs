@@ -177,6 +177,18 @@ pub fn save_cluster(
     ))
 }
 
+/// Replaces the cluster CA `old` with `new`. Both are PEM.
+pub fn replace_cluster_ca(snapshot: &Snapshot, old: &str, new: String, change: &mut Change) -> Result<()> {
+    // An operator may have removed the cluster, or set another one, since central asked for its CA.
+    if let Some(cluster) = hosting_cluster(snapshot)?
+        && cluster.cluster_ca == old
+    {
+        change.audit("hosting-ca-changed", &cluster.endpoints.join(", "));
+        change.batch.put(HostingCluster::KEY, &HostingCluster { cluster_ca: new, ..cluster });
+    }
+    Ok(())
+}
+
 pub fn remove_cluster(snapshot: &Snapshot, change: &mut Change) -> Result<String> {
     let cluster = required_cluster(snapshot)?;
     for table in [PendingDelivery::TABLE, HostedConnection::TABLE] {

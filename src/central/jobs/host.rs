@@ -38,7 +38,7 @@ pub(super) fn in_words(error: &AdminError) -> String {
 }
 
 /// The cluster's own status would mislead: its 403 or 404 is not about the caller of central.
-fn problem(error: AdminError) -> Problem {
+pub(super) fn problem(error: AdminError) -> Problem {
     let detail = in_words(&error);
     match error.kind {
         Kind::Invalid | Kind::Denied if !error.field.is_empty() => {

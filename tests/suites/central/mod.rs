@@ -8,6 +8,7 @@ mod closing;
 mod customer_pages;
 mod customers;
 mod help;
+mod hosting;
 mod import;
 mod invitation_model;
 mod invitations;

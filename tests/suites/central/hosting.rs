@@ -1,0 +1,150 @@
+//! Central and its hosting cluster as real processes. The model states the manual's promises: each sale reaches the
+//! cluster, and a customer keeps their connection string until its token is revoked. `LICRAFT_HOSTING_FIRST` is the first
+//! seed.
+
+use rand::rngs::StdRng;
+use rand::seq::SliceRandom;
+use rand::{RngExt, SeedableRng};
+use serde_json::Value;
+use std::collections::BTreeMap;
+use testkit::pins::Site;
+use testkit::wait::until;
+
+const CUSTOMERS: [&str; 3] = ["North", "South", "West"];
+const SET_CLUSTER: &str =
+    "central hosting set --endpoint https://$host.primary-node:$port.admin --identity hosting.pem --cluster-ca ca.pem";
+const START_CLUSTER: &str = "start primary-node\nuntil cluster=standalone ha status";
+
+#[derive(Clone, Copy, Debug)]
+enum Step {
+    Sell,
+    Host,
+    RevokeToken,
+    RotateKeys,
+    SellDuringOutage,
+    SellBeforeCrash,
+}
+
+struct Model {
+    site: Site,
+    sold: BTreeMap<&'static str, u64>,
+    /// The last connection string of each hosted customer, and whether its token is valid.
+    hosted: BTreeMap<&'static str, (Value, bool)>,
+}
+
+impl Model {
+    fn new() -> Self {
+        let mut site = Site::new(testkit::program().as_ref());
+        site.play(
+            "write password.txt correct horse battery staple
+             central init --name Example-Vendor --root-key root-key.pem
+             central settings set public-host $host.central:$port.central
+             central catalog set BASE --name Base
+             start central primary-node
+             init --password-file password.txt
+             admin-identity create hosting --role system-administrator --days 366 --out hosting.pem --ca-out ca.pem",
+        );
+        site.play(SET_CLUSTER);
+        let mut model = Self { site, sold: BTreeMap::new(), hosted: BTreeMap::new() };
+        for customer in CUSTOMERS {
+            model.sell(customer, 1);
+        }
+        model.host(CUSTOMERS[0]);
+        model
+    }
+
+    fn sell(&mut self, customer: &'static str, quantity: u64) {
+        self.site.play(&format!(
+            "central subscription set {customer} --customer {customer} --item BASE={quantity} --perpetual --yes"
+        ));
+        self.sold.insert(customer, quantity);
+    }
+
+    fn host(&mut self, customer: &'static str) {
+        let connection = self.site.json(&format!("central hosting add {customer}"))["connection"].take();
+        assert!(connection.is_string());
+        if let Some((previous, is_valid)) = self.hosted.insert(customer, (connection.clone(), true)) {
+            assert_eq!(connection == previous, is_valid, "{customer}");
+        }
+    }
+
+    fn revoke_token(&mut self, customer: &'static str) {
+        self.host(customer);
+        let tokens = self.site.json(&format!("token list --account {customer}"));
+        let active: Vec<_> = tokens.as_array().unwrap().iter().filter(|token| token["status"] == "active").collect();
+        assert_eq!(active.len(), 1, "{tokens}");
+        self.site.play(&format!("token revoke {} --yes", active[0]["id"]));
+        self.hosted.get_mut(customer).unwrap().1 = false;
+    }
+
+    fn take(&mut self, step: Step, customer: &'static str, quantity: u64) {
+        match step {
+            Step::Sell => self.sell(customer, quantity),
+            Step::Host => self.host(customer),
+            Step::RevokeToken => self.revoke_token(customer),
+            Step::RotateKeys => self.site.play("cert rotate-keys --yes"),
+            Step::SellDuringOutage => {
+                self.site.play("stop primary-node");
+                self.sell(customer, quantity);
+                self.site.play(START_CLUSTER);
+            }
+            Step::SellBeforeCrash => {
+                self.sell(customer, quantity);
+                self.site.play("kill central\nstart central");
+            }
+        }
+    }
+
+    /// Once central shows no pending change, the cluster must have every sale.
+    fn check(&mut self) {
+        self.site.play("until pending=[] central hosting show");
+        assert_eq!(self.site.json("account list").as_array().unwrap().len(), self.hosted.len());
+        for customer in self.hosted.keys() {
+            let licenses = self.site.json(&format!("license list --account {customer}"));
+            assert_eq!(licenses[0]["purchased"], self.sold[customer], "{customer}: {licenses}");
+        }
+    }
+
+    fn pass_days(&mut self, days: u32) {
+        (0..days).for_each(|_| self.site.pass_a_day());
+        self.site.play("start central");
+        self.site.play(START_CLUSTER);
+    }
+}
+
+#[test]
+fn each_sale_reaches_the_cluster_and_a_connection_string_stays() {
+    use Step::*;
+    let first = std::env::var("LICRAFT_HOSTING_FIRST").map_or(0, |text| text.parse().unwrap());
+    for seed in first..first + if testkit::all() { 10 } else { 1 } {
+        let mut model = Model::new();
+        let mut random = StdRng::seed_from_u64(seed);
+        let mut steps = [Sell, Sell, Host, Host, RevokeToken, RotateKeys, SellDuringOutage, SellBeforeCrash].repeat(2);
+        steps.shuffle(&mut random);
+        for step in steps {
+            let customer = CUSTOMERS[random.random_range(0..CUSTOMERS.len())];
+            let quantity = random.random_range(1..100);
+            println!("seed {seed}: {step:?} {customer} {quantity}");
+            model.take(step, customer, quantity);
+            // The other steps meet a delivery that is still running.
+            if random.random() {
+                model.check();
+            }
+        }
+        model.check();
+    }
+}
+
+/// The file of the old cluster CA works for only 90 days.
+#[test]
+fn hosting_outlasts_a_key_rotation_of_the_cluster() {
+    let mut model = Model::new();
+    model.site.play("cert rotate-keys --yes");
+    model.pass_days(50);
+    until("the new cluster CA", || model.site.json("central audit export").to_string().contains("hosting-ca-changed"));
+    model.host(CUSTOMERS[0]);
+    model.pass_days(50);
+    model.host(CUSTOMERS[1]);
+    model.sell(CUSTOMERS[0], 7);
+    model.check();
+}
