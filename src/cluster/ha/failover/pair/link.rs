@@ -2,6 +2,7 @@
 
 use super::responders::Responders;
 use super::view::{Heard, Orders, Responder, Round};
+use crate::judge::Standing;
 use config::{Config, VipDriver};
 use raft::MAX_NEIGHBOURS;
 use std::collections::BTreeMap;
@@ -48,6 +49,8 @@ pub(super) struct Link<'a> {
     checked: Option<Instant>,
     refreshed: Option<Instant>,
     watches: bool,
+    /// Whether this node has continued without its peer.
+    is_alone: bool,
     /// When a watch has last sent a request.
     watched: Option<Instant>,
     neighbours: BTreeMap<IpAddr, Neighbour>,
@@ -74,6 +77,7 @@ impl<'a> Link<'a> {
             checked: None,
             refreshed: None,
             watches: false,
+            is_alone: false,
             watched: None,
             neighbours: BTreeMap::new(),
             turn: 0,
@@ -118,7 +122,9 @@ impl<'a> Link<'a> {
                     }
                     if let Some(responders) = responders.as_mut().filter(|responders| responders.tiebreaker == address)
                     {
-                        heard.tiebreaker |= vip.is_some() && responders.accept(hardware);
+                        // A node that starts alone has no peer to confirm the reply, which then decides nothing.
+                        let is_only_for_status = self.is_alone && responders.is_unknown();
+                        heard.tiebreaker |= vip.is_some() && (responders.accept(hardware) || is_only_for_status);
                     }
                 }
                 _ => {}
@@ -172,6 +178,7 @@ impl<'a> Link<'a> {
     pub fn send(&mut self, addresses: &Addresses, orders: &Orders) {
         let begins_watch = orders.watches && !self.watches;
         self.watches = orders.watches;
+        self.is_alone = orders.report.standing == Standing::Alone && !orders.watches;
         if self.segment.is_some() && (begins_watch || !self.watches && is_due(self.refreshed, REFRESH)) {
             self.refresh(addresses).unwrap_or_else(|error| self.close(&error));
         }
@@ -237,6 +244,12 @@ impl<'a> Link<'a> {
         if let Some(responders) = self.responders.as_mut().filter(|_| addresses.tiebreaker.is_some()) {
             needs_control = responders.start_round();
             (0..responders.requests()).try_for_each(|_| segment.ask(responders.tiebreaker))?;
+            // Until the peer has answered too, this node cannot take over.
+            if let Some(peer) = addresses.peer
+                && responders.is_unknown()
+            {
+                segment.ask_urgently(peer)?;
+            }
         }
         // One neighbour at a time, because switches limit the rate of ARP.
         let is_needed =
