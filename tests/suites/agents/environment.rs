@@ -3,6 +3,7 @@
 use agent::{ConnectionString, marked_token};
 use std::process::{Command, Output};
 use testkit::lab::succeeded;
+use testkit::pins::{FIRST_DAY, Site};
 use testkit::program;
 
 /// The name of a vendor stands for its root certificate.
@@ -66,5 +67,22 @@ fn the_command_sends_no_token_to_the_server_of_another_vendor() {
     }
     for options in [root("globex"), format!("--connection {}", string("globex"))] {
         fails(&format!("seats {options}"), &variables[..1], "different vendors");
+    }
+}
+
+#[test]
+fn the_string_of_another_vendor_neither_uses_nor_changes_a_registered_product() {
+    let mut site = Site::new(program().as_ref());
+    site.play(FIRST_DAY);
+    site.play("agent request --dir state --license BASE=1 --connection $token.connection");
+    let mut other: ConnectionString = site.fill("$token.connection").parse().unwrap();
+    other.token = token("globex");
+    let before = std::fs::read(site.path("state/agent.json")).unwrap();
+    for (command, rest) in
+        [("run", "--license BASE=3 -- true"), ("request", "--license BASE=3"), ("register", "--force"), ("renew", "")]
+    {
+        let (_, error) = site.attempt(&format!("agent {command} --dir state --connection {other} {rest}"));
+        assert!(error.as_ref().is_some_and(|error| error.contains("its own --dir")), "{command}: {error:?}");
+        assert!(std::fs::read(site.path("state/agent.json")).unwrap() == before, "{command} has changed the state");
     }
 }

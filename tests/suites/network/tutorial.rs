@@ -35,6 +35,14 @@ fn a_second_user_gets_a_license(site: &mut Site, connection: &str) {
     site.run(CLIENT, "chown -R 0 /var/lib/licraft-agent");
 }
 
+fn the_string_of_another_vendor_gets_a_warning(site: &Site, connection: &str) {
+    let mut other: agent::ConnectionString = connection.parse().unwrap();
+    other.token = agent::marked_token(b"another root", &"x".repeat(43));
+    let run = format!("LICRAFT_CONNECTION={other} licraft agent run --license BASE=1 -- true");
+    let output = site.command(&site.lab.host(CLIENT), &run).output().unwrap();
+    assert!(output.status.success() && String::from_utf8_lossy(&output.stderr).contains("its own --dir"), "{output:?}");
+}
+
 #[test]
 fn six_commands_license_a_product_and_three_more_add_a_standby() {
     let (first_license, pair) = PAGE.split_once("\n## Add a standby").unwrap();
@@ -52,6 +60,7 @@ fn six_commands_license_a_product_and_three_more_add_a_standby() {
     assert_eq!(site.json(PRIMARY, "licraft license list")[0]["inUse"], 1);
     let first_string = site.connection().to_owned();
     a_second_user_gets_a_license(&mut site, &first_string);
+    the_string_of_another_vendor_gets_a_warning(&site, &first_string);
 
     site.follow(pair, &[PRIMARY, SECONDARY, PRIMARY]);
     site.until_status(SECONDARY, "Cluster is normal");

@@ -1,8 +1,9 @@
 //! The options that all agent commands share, and the agent that they open.
 
 use super::{CliError, FOLDER, directory, files, secret};
-use agent::ConnectionString;
 use agent::message::UdiMember;
+use agent::{ConnectionString, token_mark};
+use client::environment::vendor_mark;
 use client::identity::Privacy;
 use client::root_change::RootChange;
 use client::{Agent, AgentError, Client, DeviceMember, Product, RootPin, SHA256, Settings, Setup};
@@ -117,6 +118,13 @@ pub(super) fn open_with(connection: &Connection, setup: Setup) -> Result<Agent, 
     if setup.product.is_none() && !Client::exists(&dir) {
         let what = format!("{} contains no licensing data", dir.display());
         return Err(CliError::failed(what).hint("register first: `licraft agent register --dir …`"));
+    }
+    // Opening would store the string's server, and the licenses would still be those of the product's own vendor.
+    if let Some(offered) = setup.connection.as_ref().and_then(|string| token_mark(&string.token))
+        && vendor_mark(setup.settings.root.as_ref(), Some(&dir))?.is_some_and(|own| own != offered)
+    {
+        let why = format!("the connection string and the product in {} belong to different vendors", dir.display());
+        return Err(CliError::from(AgentError::Mismatch(why)).hint("give each vendor's product its own --dir"));
     }
     let mut agent = Agent::open_with(&dir, setup)?;
     if let Some(file) = &connection.to_file {

@@ -116,8 +116,26 @@ impl Connection {
         is_other.then_some((stored, offered.urls))
     }
 
+    /// Whether the command names no product, and the environment has strings only for other vendors than that of the
+    /// default directory.
+    fn skips_other_vendor(&self) -> bool {
+        let names_product = self.dir.as_os_str() != FOLDER || !matches!(root_pin(&self.root), Ok(None));
+        if names_product || self.connection_string.is_some() || !self.url.is_empty() {
+            return false;
+        }
+        let vendor = vendor_mark(None, Some(&directory::resolve(&self.dir)));
+        vendor.is_ok_and(|vendor| matches!(Connections::read(vendor).all_skipped(), Some(AgentError::Mismatch(_))))
+    }
+
     /// A registered product keeps its server, because the environment's string may be meant for another product.
     pub(super) fn warn_of_other_server(&self) {
+        if self.skips_other_vendor() {
+            errln!(
+                "Warning: the product in {} does not use the connection string in the environment, which is for \
+                 another vendor. Give each vendor's product its own --dir.",
+                directory::resolve(&self.dir).display()
+            );
+        }
         let Some((stored, offered)) = self.other_server() else { return };
         errln!(
             "Warning: this product is registered with {}, and does not use {} from the environment. To move it, pass \
