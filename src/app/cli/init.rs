@@ -41,7 +41,6 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
         put(&format!("{}\nWeb UI: {}\n", status.verdict, reply.pages));
         put(&format!("Administrator: {}\n{}", args.administrator, password.line()));
         put("Next: `licraft connect INVITATION`, with the invitation from your vendor.\n");
-        put("To add a standby, now or later: `licraft ha invite`.\n");
     } else {
         let row = Row::new()
             .with("serverUid", cell(reply.server_uid))
