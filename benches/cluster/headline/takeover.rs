@@ -24,15 +24,11 @@ pub fn measure(run: &Run) -> Result<String> {
     let rounds = run.rounds(6);
     let mut rows = Vec::new();
     for (name, nodes) in TOPOLOGIES {
-        let mut cluster = Cluster::running(&path(&run.args.program), nodes, "");
-        let tiebreaker = cluster.host(CLIENT).address().to_string();
-        let option = if nodes.contains(&WITNESS) { &[][..] } else { &["--tiebreaker", &tiebreaker] };
-        cluster.run(PRIMARY, &[&["ha", "deploy", "--vip", VIP], option].concat());
-        cluster.licensed();
         let mut row = vec![name.to_owned()];
         for is_active_lost in [true, false] {
-            let gaps = (0..rounds).map(|_| trial(&mut cluster, sdk, is_active_lost)).collect::<Result<_>>()?;
-            row.push(Runs(gaps).summary("ms"));
+            // Each trial has its own cluster, because a pair waits longer for a standby that it keeps losing.
+            let gaps = (0..rounds).map(|_| trial(deploy(&run.args.program, nodes), sdk, is_active_lost));
+            row.push(Runs(gaps.collect::<Result<_>>()?).summary("ms"));
         }
         rows.push(row);
     }
@@ -44,9 +40,18 @@ pub fn measure(run: &Run) -> Result<String> {
     ))
 }
 
-/// Returns the longest time without a grant, in milliseconds.
-fn trial(cluster: &mut Cluster, sdk: &Path, is_active_lost: bool) -> Result<f64> {
+fn deploy(program: &Path, nodes: &[&str]) -> Cluster {
+    let mut cluster = Cluster::running(&path(program), nodes, "");
+    let tiebreaker = cluster.host(CLIENT).address().to_string();
+    let option = if nodes.contains(&WITNESS) { &[][..] } else { &["--tiebreaker", &tiebreaker] };
+    cluster.run(PRIMARY, &[&["ha", "deploy", "--vip", VIP], option].concat());
+    cluster.licensed();
     cluster.normal();
+    cluster
+}
+
+/// Returns the longest time without a grant, in milliseconds.
+fn trial(mut cluster: Cluster, sdk: &Path, is_active_lost: bool) -> Result<f64> {
     let token = cluster.json(PRIMARY, &["token", "create", "--account", "TEST-1"]);
     let is_primary_lost = (cluster.active() == PRIMARY) == is_active_lost;
     let lost = if is_primary_lost { PRIMARY } else { SECONDARY };
@@ -57,13 +62,11 @@ fn trial(cluster: &mut Cluster, sdk: &Path, is_active_lost: bool) -> Result<f64>
     lines.next().context("the product did not get its first license")??;
 
     std::thread::sleep(KILL_AFTER);
-    let host = cluster.host(lost);
-    let connect = |cluster: &Cluster, on| [Net::Public, Net::Private].map(|net| cluster.lab.connect(&host, net, on));
-    connect(cluster, false);
+    for net in [Net::Public, Net::Private] {
+        cluster.lab.connect(&cluster.host(lost), net, false);
+    }
     cluster.kill(lost);
     let longest = lines.next().context("the product has failed")??.parse()?;
     ensure!(product.wait()?.success(), "the product has failed");
-    connect(cluster, true);
-    cluster.start(lost);
     Ok(longest)
 }
