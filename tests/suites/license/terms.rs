@@ -75,6 +75,29 @@ fn a_late_renewal_follows_its_series_past_an_order_that_bridges_the_gap() {
 }
 
 #[test]
+fn renewals_shrink_in_the_virtual_account_whose_raise_a_reduction_has_ended() {
+    let subscription = |raise: &[Term], renewed| {
+        [&[term(3, 0, 30, 1)], raise, &[term(renewed, 30, 60, 1), term(renewed, 60, 90, 1)]].concat()
+    };
+    let (ended, halved) = (vec![term(2, 10, 20, 1)], vec![term(1, 10, 20, 1), term(1, 10, 30, 1)]);
+    for (raise, renewed, before, after) in [
+        (ended.clone(), 3, [3, 0], [3, 0]),
+        (ended.clone(), 1, [3, 0], [1, 0]),
+        (ended, 5, [3, 0], [3, 2]),
+        (halved, 4, [3, 1], [3, 1]),
+        (vec![], 3, [3, 0], [3, 0]),
+        (vec![term(2, 10, 30, 1)], 3, [3, 2], [1, 2]),
+    ] {
+        let mut server = Server::selling(seats(), &subscription(&[term(2, 10, 30, 1)], 5));
+        server.give_lab(2, Some(10));
+        for _ in 0..2 {
+            server.terms(&subscription(&raise, renewed));
+            assert_eq!([25, 30, 60].map(|on| server.shares(on)), [before, after, after], "{raise:?} {renewed}");
+        }
+    }
+}
+
+#[test]
 fn a_resumed_subscription_returns_to_its_virtual_account_after_any_time() {
     let mut server = Server::selling(seats(), &[term(5, 0, 365, 1)]);
     server.give_lab(5, None);

@@ -1,5 +1,6 @@
 //! What terms add up to, and in which virtual account each one stays when central changes it.
 
+use super::renewals::follow_reduction;
 use super::{Billing, Bridge, Term, place_renewals};
 use crate::basics::Millis;
 use crate::frozen::version_5;
@@ -122,10 +123,18 @@ pub(crate) fn share_terms(state: &State, mut held: Vec<Vec<Term>>, mut terms: Ve
     if !state.has_allocation() {
         return version_5::share_terms(state, held, terms);
     }
+    let before = held.clone();
     let known = recognize_known(&mut held, &mut terms);
     let replayed = recognize_replayed(&mut held, &mut terms, state.now());
     let kept = known.into_iter().zip(replayed).map(|(known, replayed)| normal([known, replayed].concat()));
-    place_renewals(state, kept.collect(), terms, Bridge::MayOverlap)
+    let mut places = place_renewals(state, kept.collect(), terms, Bridge::MayOverlap);
+    if state.has_bridges() {
+        let lost = held.iter().flatten().filter(|term| term.quantity > 0 && term.series != 0);
+        for (series, start) in lost.map(|term| (term.series, term.start)).collect::<BTreeSet<_>>() {
+            follow_reduction(&before, &mut places, series, start);
+        }
+    }
+    places
 }
 
 /// Splits `quantity` off the terms that start on the day of `start`, or else off those in force. Returns the part and

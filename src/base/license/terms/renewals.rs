@@ -107,6 +107,41 @@ fn place_series(series: Vec<Placed>, places: &mut [Vec<Term>], vacancies: &mut V
     vacancies.extend(own.into_iter().chain(gaps));
 }
 
+/// A reduction ends the latest raise, in whichever place that is. So the renewal from `start`, which has shrunk since
+/// `before`, must shrink in the places that have lost its previous term, and not in the last one.
+pub(super) fn follow_reduction(before: &[Vec<Term>], places: &mut [Vec<Term>], series: u64, start: Millis) {
+    let earlier = before.iter().flatten().filter(|term| term.series == series && term.start < start);
+    let Some(previous_end) = earlier.map(|term| end(term).min(start)).max() else { return };
+    let loss = |place: usize, at: Millis| {
+        let quantity = |terms: &[Term]| -> u64 {
+            terms.iter().filter(|term| term.series == series && term.in_force(at)).map(|term| term.quantity).sum()
+        };
+        quantity(&before[place]).saturating_sub(quantity(&places[place]))
+    };
+    let last_moment = Millis(previous_end.0.saturating_sub(1));
+    let losses: Vec<_> = (0..places.len()).map(|place| (loss(place, last_moment), loss(place, start))).collect();
+    let mut spare: Vec<_> = losses.iter().map(|(previous, renewal)| previous.saturating_sub(*renewal)).collect();
+    for (place, (previous, renewal)) in losses.into_iter().enumerate() {
+        let mut wanted = renewal.saturating_sub(previous);
+        if wanted == 0 {
+            continue;
+        }
+        let mut moved = Vec::new();
+        for (terms, spare) in places.iter_mut().zip(&mut spare).rev() {
+            for term in terms.iter_mut().filter(|term| term.series == series && term.start == start) {
+                let part = term.take(&mut wanted.min(*spare));
+                wanted -= part.quantity;
+                *spare -= part.quantity;
+                moved.push(part);
+            }
+        }
+        places[place].extend(moved);
+    }
+    for terms in places {
+        *terms = normal(std::mem::take(terms));
+    }
+}
+
 fn end(term: &Term) -> Millis {
     term.end.unwrap_or(NEVER)
 }
