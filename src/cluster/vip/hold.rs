@@ -230,7 +230,8 @@ impl Loop {
             // When the node ends, the receiver may be closed.
             let _ = self.holder.findings.send(finding);
         }
-        if open.owes_announcement {
+        // An overdue renewal means that the peer is about to watch this host, and the kernel's replies need the room.
+        if open.owes_announcement && open.renewed.elapsed() < RENEW {
             open.owes_announcement = !was_sent(self.driver.announce(&open.addresses))?;
         }
         Ok(())

@@ -160,11 +160,13 @@ async fn a_lifetime_is_renewed_only_on_a_newer_lease_or_one_that_outlasts_it() {
 
 #[tokio::test]
 async fn an_announcement_is_not_repeated_while_the_lease_runs_out() {
-    let held = Held::start();
-    held.lease(1_300);
-    held.until("held until the end of the lease", |host| host.raised > 0 && host.on.is_empty()).await;
-    let in_first_second = ANNOUNCE_AFTER_MS.iter().filter(|after| **after < 1_000).count();
-    assert!(held.node.0.lock().announced <= in_first_second);
+    for (lease, silent_from) in [(1_300, 1_000), (700, 200)] {
+        let held = Held::start();
+        held.lease(lease);
+        held.until("held until the end of the lease", |host| host.raised > 0 && host.on.is_empty()).await;
+        let most = ANNOUNCE_AFTER_MS.iter().filter(|after| **after < silent_from).count();
+        assert!(held.node.0.lock().announced <= most, "with a lease of {lease} ms");
+    }
 }
 
 #[tokio::test]
