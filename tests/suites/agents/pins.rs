@@ -4,15 +4,19 @@
 use super::{C, DOTNET, Driver, GO, JAVA, PYTHON, RUST, need_sdks, sh};
 use std::path::Path;
 use std::process::Command;
-use testkit::pins::{self, FIRST_DAY, Facts, RELEASES, Site, assert_breaks, assert_grows, changed, check};
+use testkit::pins::{self, FIRST_DAY, Facts, RELEASES, Release, Site, assert_breaks, assert_grows, changed, check};
 
 pub(super) const AGENTS: [(&str, &str); 6] =
     [("c", C), ("dotnet", DOTNET), ("go", GO), ("java", JAVA), ("python", PYTHON), ("rust", RUST)];
-/// The agents that every pinned release has.
-const PINNED: [(&str, &str); 5] = [("c", C), ("go", GO), ("java", JAVA), ("python", PYTHON), ("rust", RUST)];
-/// The folders of the five agents, with their server.
+/// The folders of the agents, with their server.
 const FOLDERS: &str = "agents.tar.gz";
+const DOTNET_NAMES: &str = "tests/runner/bin/dotnet target/sdk/dotnet/bin/Names/release/Names.dll";
 const SHOWN: &str = "shown-agents.txt";
+
+/// The agents that a release has.
+fn agents_of(release: &Release) -> Vec<(&'static str, &'static str)> {
+    AGENTS.into_iter().filter(|(name, _)| release.has(&format!("sdk-{name}.txt"))).collect()
+}
 
 fn lines(text: &str) -> Facts {
     text.lines().map(str::to_owned).collect()
@@ -94,6 +98,25 @@ fn the_agent_for_java_only_grows() {
     assert_grows(&today, &after("  public long count(", "  public void more();\n  public long count("));
 }
 
+#[test]
+fn the_agent_for_dotnet_only_grows() {
+    need_sdks();
+    let list = |assembly: &str| lines(&sh(&format!("{DOTNET_NAMES} {assembly}")));
+    check("sdk-dotnet.txt", &list("target/sdk/dotnet/bin/Names/release/Licraft.Sdk.dll"));
+
+    // The lister's own assembly has a sample of each kind of promise.
+    let samples = list("target/sdk/dotnet/bin/Names/release/Names.dll");
+    let version = |name: &str| -> Facts {
+        let own = samples.iter().filter(|fact| fact.starts_with(name));
+        own.map(|fact| fact.replace(name, "Sample")).collect()
+    };
+    let [released, broken, grown] = ["Released", "Broken", "Grown"].map(version);
+    for words in ["Count(", "Wait(", "Name", "Limit", "Second", "needs Host"] {
+        assert_breaks(&released, &broken, words);
+    }
+    assert_grows(&released, &grown);
+}
+
 /// Starts a driver on its folder, at the time of the site. With another `boot`, its machine has restarted.
 pub(super) fn driver(site: &Site, name: &str, program: &str, boot: u8) -> Driver {
     let (folder, clock) = (site.path(name), site.path(&format!("run/{name}.clock")));
@@ -118,10 +141,10 @@ fn shown(name: &str, driver: &mut Driver) -> Facts {
 }
 
 /// The drivers are those in `target/sdk`, so they must be built from the release.
-fn make(program: &Path, folder: &Path) {
-    let (mut site, mut facts) = (Site::new(program), Facts::new());
+fn make(release: &Release, folder: &Path) {
+    let (mut site, mut facts) = (Site::new(&testkit::release(release.commit)), Facts::new());
     site.play(FIRST_DAY);
-    for (name, program) in PINNED {
+    for (name, program) in agents_of(release) {
         let mut driver = driver(&site, name, program, 0);
         let life = "register $token.token, request BASE=1, renew-key, measure TRAFFIC=1, report, measure TRAFFIC=10";
         all_ok(&mut driver, &site.fill(&format!("{life}, borrow 3 BASE=2 SEAT=1 RECORDING=1")));
@@ -135,9 +158,10 @@ fn make(program: &Path, folder: &Path) {
 fn each_agent_goes_on_with_the_folder_of_a_release() {
     need_sdks();
     for release in RELEASES {
-        let archive = release.pin(FOLDERS, |folder| make(&testkit::release(release.commit), folder));
+        let archive = release.pin(FOLDERS, |folder| make(release, folder));
         let mut site = Site::unpack(testkit::program().as_ref(), &archive);
-        let mut drivers = PINNED.map(|(name, program)| (name, driver(&site, name, program, 1)));
+        let start = |(name, program)| (name, driver(&site, name, program, 1));
+        let mut drivers = Vec::from_iter(agents_of(release).into_iter().map(start));
         let today = drivers.iter_mut().flat_map(|(name, driver)| shown(name, driver)).collect();
         release.holds(SHOWN, &today);
         site.play("start primary-node\nuntil cluster=standalone ha status");
@@ -150,10 +174,10 @@ fn each_agent_goes_on_with_the_folder_of_a_release() {
             all_ok(driver, "borrow 3 BASE=3 RECORDING=1, renew-key, report");
             assert_eq!(driver.ask("count BASE"), "ok 3");
         }
-        // The same five instances, no copies, and also the amounts that were only in the folders.
-        assert_eq!((before.len(), ids(&mut site)), (5, before));
+        // The same instances, no copies, and also the amounts that were only in the folders.
+        assert_eq!((before.len(), ids(&mut site)), (drivers.len(), before));
         assert!(!site.json("alert list").to_string().contains("duplicate"));
-        site.play("carry TEST usage\nuntil 0.amount=55 central usage");
+        site.play(&format!("carry TEST usage\nuntil 0.amount={} central usage", 11 * drivers.len()));
         let today = drivers.iter_mut().flat_map(|(name, driver)| shown(name, driver)).collect();
         assert_breaks(&release.facts(SHOWN), &today, "count BASE");
     }

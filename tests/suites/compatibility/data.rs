@@ -70,17 +70,17 @@ pub fn records(site: &Site) -> Facts {
     let passphrase = std::fs::read_to_string(site.path("password.txt")).unwrap();
     let backup = Backup::read(&passphrase, std::fs::File::open(site.path("licraft.backup")).unwrap()).unwrap();
     let mut facts = Facts::new();
-    for (name, state) in
-        [(NODES[0], state(site, NODES[0])), (NODES[1], state(site, NODES[1])), ("backup", backup.state)]
-    {
+    // A pair has no witness, and a single server no standby.
+    let nodes = || NODES.into_iter().filter(|node| site.path(node).exists());
+    let data_nodes = nodes().take(2).map(|node| (node, state(site, node)));
+    for (name, state) in data_nodes.chain([("backup", backup.state)]) {
         assert_eq!(state.check(), [""; 0]);
         for (table, records) in tables(&state) {
             let hash = hex::encode(&licraft::pki::sha256(&codec::encode(&records).unwrap())[..8]);
             facts.insert(format!("{name} table {table:02}: {} records, {hash}", records.len()));
         }
     }
-    // A pair has no witness.
-    for node in NODES.into_iter().filter(|node| site.path(node).exists()) {
+    for node in nodes() {
         let log = inspect(&site.path(node).join("raft")).unwrap().log.unwrap().unwrap();
         facts.insert(format!("{node} log: {} entries, up to {}", log.entries, log.last.unwrap().index));
     }

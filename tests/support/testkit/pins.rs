@@ -20,27 +20,21 @@ use std::path::{Path, PathBuf};
 pub struct Release {
     pub name: &'static str,
     pub commit: &'static str,
-    /// Pins that only later releases have.
-    lacks: &'static [&'static str],
+    /// The pins that this release is the first to have.
+    introduces: &'static [&'static str],
 }
 
 /// Oldest first. `tests/run` reads the commits from here.
 pub const RELEASES: &[Release] = &[
+    Release { name: "0.1", commit: "2a76b35", introduces: &[] },
     Release {
-        name: "0.1",
-        commit: "2a76b35",
-        lacks: &[
-            "central-metrics.txt",
-            "central-openapi.txt",
-            "pair.tar.gz",
-            "shown-allocation.txt",
-            "shown-jobs.txt",
-            "shown-sales.txt",
-        ],
+        name: "ac8f484f",
+        commit: "ac8f484f",
+        introduces: &["central-metrics.txt", "central-openapi.txt", "shown-jobs.txt", "shown-sales.txt"],
     },
-    Release { name: "ac8f484f", commit: "ac8f484f", lacks: &["pair.tar.gz", "shown-allocation.txt"] },
-    Release { name: "ad3da48c", commit: "ad3da48c", lacks: &["pair.tar.gz"] },
-    Release { name: "32ffe58e", commit: "32ffe58e", lacks: &[] },
+    Release { name: "ad3da48c", commit: "ad3da48c", introduces: &["shown-allocation.txt"] },
+    Release { name: "32ffe58e", commit: "32ffe58e", introduces: &["pair.tar.gz"] },
+    Release { name: "7dbed239", commit: "7dbed239", introduces: &["hosting.tar.gz", "sdk-dotnet.txt"] },
 ];
 
 pub type Facts = BTreeSet<String>;
@@ -60,7 +54,8 @@ impl Release {
     }
 
     pub fn has(&self, pin: &str) -> bool {
-        !self.lacks.contains(&pin)
+        let mut later = RELEASES.iter().rev().take_while(|release| release.name != self.name);
+        !later.any(|release| release.introduces.contains(&pin))
     }
 
     /// The pin `name`. If it is missing and may be written, `make` writes it into a folder, and others that go with it.
@@ -116,7 +111,7 @@ pub fn write(file: &Path, facts: &Facts) {
 /// Checks an interface that is read from the code against all releases.
 #[track_caller]
 pub fn check(name: &str, today: &Facts) {
-    for release in RELEASES {
+    for release in RELEASES.iter().filter(|release| release.has(name)) {
         release.pin(name, |folder| write(&folder.join(name), today));
         release.holds(name, today);
     }
