@@ -12,7 +12,7 @@
 use crate::state::State;
 
 /// The newest version of the data that this program supports.
-pub const DATA_VERSION: u64 = if cfg!(feature = "next") { 11 } else { 10 };
+pub const DATA_VERSION: u64 = if cfg!(feature = "next") { 12 } else { 11 };
 
 impl State {
     /// The version of the data that all nodes support.

@@ -41,8 +41,9 @@ pub struct Meta {
 impl Meta {
     /// Format 1 had terms in the licenses instead of orders. Format 2 had no indexes, rules on order lines or
     /// billing tokens, and did not encrypt webhook secrets. Format 3 had no suspensions, scheduled renewals, external
-    /// ids or moved sites. Format 4 had no hosting cluster, and kept no code of a first sale.
-    pub const FORMAT: u32 = 5;
+    /// ids or moved sites. Format 4 had no hosting cluster, and kept no code of a first sale. Format 5 has the
+    /// same records as format 6.
+    pub const FORMAT: u32 = 6;
     pub const KEY: &str = "meta";
 }
 

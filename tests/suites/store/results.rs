@@ -234,6 +234,7 @@ pub fn pinned(version: u64) -> Vec<Requests> {
         8 => super::version_8::requests,
         9 => super::version_9::requests,
         10 => super::version_10::requests,
+        11 => super::version_11::requests,
         _ => panic!("data format version {version} needs its own requests"),
     };
     codec::decode(&golden_of_version("commands", version, "bin", || codec::encode(&make()).unwrap())).unwrap()

@@ -1,5 +1,4 @@
 //! The pinned requests of data version 10: those of version 9, then a renewal after a bridge, and the ends of terms.
-//! While the version is open, add a request for each new effect here.
 
 use super::results::{Requests, pinned};
 use super::version_6::Server;

@@ -19,7 +19,7 @@ impl Command {
     pub fn data_version(&self) -> u64 {
         match self {
             #[cfg(feature = "next")]
-            Self::NoteUser { .. } => 11,
+            Self::NoteUser { .. } => 12,
             Self::NoteNeeds { .. } | Self::ShareDemand { .. } | Self::EraseUser { .. } => 10,
             Self::SetExternalMembers { .. } => 10,
             Self::WithFirstRequest { registration, request } => {
