@@ -135,6 +135,28 @@ fn an_erased_user_is_only_in_the_audit_log_and_others_keep_their_names() {
 }
 
 #[test]
+fn names_also_leave_the_events_that_are_older_than_the_ring() {
+    let mut pool = used_pool(0);
+    let event = NewEvent { severity: Severity::Minor, account: None, kind: "filler".into(), message: String::new() };
+    for _ in 0..MAX_EVENTS {
+        pool.run(Command::NoteEvent { event: event.clone() });
+    }
+    let in_old_events = |pool: &JobPool, name: &str| {
+        let mut old = pool.state.records().filter(|(key, _)| matches!(key, RecordKey::OldEvent(_)));
+        old.any(|(_, record)| format!("{record:?}").contains(name))
+    };
+    assert_eq!(["pc0", "pc1"].map(|host| in_old_events(&pool, host)), [true, true]);
+
+    erase(&mut pool, "ann");
+    assert_eq!(["pc0", "pc1"].map(|host| in_old_events(&pool, host)), [false, true]);
+    assert_eq!(words(&pool.state).get("ann"), None);
+
+    pool.pass(2 * Millis::DAY);
+    pool.run(setting(&pool, Settings::NAME_RETENTION, "1"));
+    assert!(!in_old_events(&pool, "pc1"));
+}
+
+#[test]
 fn what_is_in_use_keeps_the_name_and_is_listed() {
     let mut pool = JobPool::new(1);
     pool.rule(RuleKind::Cap, "ann", Some(5));

@@ -113,12 +113,15 @@ fn it_continues_after_any_failure_and_leaves_no_duplicates() {
 
     site.refuses(SECONDARY, &new_invitation, "ask the vendor for a new invitation");
     assert_eq!(site.records(SECONDARY), [0, 0, 0]);
-    connects_a_second_site_offline(&mut site);
+    let invitation = connects_a_second_site_offline(&mut site);
+    only_its_own_central_brings_an_offline_site_online(&mut site, &invitation);
 }
 
-fn connects_a_second_site_offline(site: &mut Site) {
+/// Returns the invitation.
+fn connects_a_second_site_offline(site: &mut Site) -> String {
     site.run(CENTRAL, "licraft central customer create Corp --virtual-account Plant");
-    let arguments = format!("--offline {}", site.invite(CENTRAL, "Plant"));
+    let invitation = site.invite(CENTRAL, "Plant");
+    let arguments = format!("--offline {invitation}");
     std::fs::write(site.home(SECONDARY).join("request.json"), "precious").unwrap();
     let first = site.connect(SECONDARY, &arguments);
     assert_eq!((&first["requestFile"], &first["connection"]), (&"request-2.json".into(), &Value::Null));
@@ -132,4 +135,16 @@ fn connects_a_second_site_offline(site: &mut Site) {
     assert_eq!((&connected["vendor"]["url"], &connected["requestFile"]), (&"".into(), &Value::Null));
     site.run(CLIENT, &format!("licraft agent register --dir plant --connection {}", text(&connected, "connection")));
     assert_eq!(site.records(SECONDARY), [1, 1, 1]);
+    invitation
+}
+
+fn only_its_own_central_brings_an_offline_site_online(site: &mut Site, invitation: &str) {
+    let url = |site: &mut Site| text(&site.json(SECONDARY, "licraft vendor list")[0], "url");
+    let other_host = site.lab.host(OTHER_CENTRAL).address();
+    let forged = changed(invitation, |it| it.vendor.url = format!("https://{other_host}:9444"));
+    let status = site.command(&site.lab.host(SECONDARY), &format!("licraft connect {forged}")).status().unwrap();
+    assert_eq!((status.code(), url(site).as_str()), (Some(1), ""));
+
+    site.connect(SECONDARY, invitation);
+    assert_eq!(url(site), format!("https://{}:9444", site.lab.host(CENTRAL).private()));
 }

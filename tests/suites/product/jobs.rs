@@ -5,7 +5,7 @@ use super::server::{BASE, Fault, Site};
 use aws_lc_rs::hmac;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as B64;
-use licraft::license::{Command, OverUse, Policy, SeatRule};
+use licraft::license::{Command, GroupId, MemberKind, Outcome, OverUse, Policy, RuleKind, RuleTarget, SeatRule};
 use licraft::pki::jws::{Algorithm, SigningKey};
 use licraft::raft::Ledger;
 use serde_json::{Value, json};
@@ -129,6 +129,32 @@ async fn a_registration_with_licenses_takes_one_command_and_its_repeat_no_seat()
     let waits = json!({"licenses": [{"tag": BASE, "count": 1}], "wait": true});
     let queued = register_with(&client, &new_key(), waits).await.authorized;
     assert_eq!(poll(&client, &queued).await["place"], 1);
+}
+
+#[tokio::test]
+async fn a_subnet_rule_applies_to_the_request_in_a_registration() {
+    // The job connects from the loopback network.
+    for (kind, subnet, is_granted) in [
+        (RuleKind::Allow, "127.0.0.0/8", true),
+        (RuleKind::Allow, "192.0.2.0/24", false),
+        (RuleKind::Deny, "127.0.0.0/8", false),
+        (RuleKind::Deny, "192.0.2.0/24", true),
+    ] {
+        let site = site_for_jobs(0);
+        let add = vec![(MemberKind::Subnet, subnet.into())];
+        let group = Command::ChangeGroup { va: site.va, name: "lab".into(), add, remove: Vec::new(), replace: true };
+        let Outcome::Created(group) = site.ledger.must(group) else { panic!() };
+        let license = site.ledger.state().license_by_tag(site.account, BASE).unwrap().id;
+        let target = RuleTarget::Group(GroupId(group));
+        site.ledger.must(Command::SetAllocationRule { va: site.va, license, kind, target, count: Some(0) });
+        let node = site.serve().await;
+
+        let request = json!({"licenses": [{"tag": BASE, "count": 1}], "user": "ann"});
+        let authorized = register_with(&Client::new(&node), &new_key(), request).await.authorized;
+
+        let in_use = site.ledger.state().pool(site.va, license).unwrap().in_use;
+        assert!(authorized.is_object() && in_use == u64::from(is_granted), "{kind:?} {subnet}: {authorized}");
+    }
 }
 
 #[tokio::test]
