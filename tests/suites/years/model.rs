@@ -3,7 +3,7 @@
 //! The server cannot know what a silent product uses. So each rule takes one of two counts: a product must get what is
 //! free beside all that is [`booked`], and must not get what others have [`used`].
 
-use super::orders::{Former, Line, Plan};
+use super::orders::{Former, Line, Part, Plan};
 use super::{DAY, HOUR, NEVER, day};
 use std::collections::BTreeMap;
 
@@ -225,18 +225,33 @@ impl Model {
         }
     }
 
-    /// "Products keep their licenses as long as the terms, each extended by its grace period, cover the use. If a
-    /// transfer caused the shortage, its grace period starts at the transfer."
-    fn is_in_grace(&self, place: usize, tag: Tag) -> bool {
+    /// "Products keep their licenses as long as the terms, each extended by its grace period, cover the use."
+    fn graced_balance(&self, place: usize, tag: Tag, time: u64) -> i64 {
         let grace = self.grace[tag];
-        let own = |tag| self.plan.usable(&[place], tag, grace, self.now) as i64 - self.sum(place, tag, booked) as i64;
-        let transferred = self.transferred_in_use.get(&(place, tag));
-        let transferred = transferred.filter(|(at, _)| self.now < at + grace && !self.has_final_end(tag));
-        self.substituted(tag, own) + transferred.map_or(0, |(_, held)| *held as i64) >= 0
+        let own = |tag| self.plan.usable(&[place], tag, grace, time) as i64 - self.sum(place, tag, booked) as i64;
+        self.substituted(tag, own)
     }
 
-    fn has_final_end(&self, tag: Tag) -> bool {
-        self.plan.0.iter().any(|part| self.related(part.tag, tag) && part.final_end < NEVER)
+    /// When the grace period ends for what is in use, which is paid for until `unpaid_from`.
+    fn grace_ends(&self, place: usize, tag: Tag, unpaid_from: u64) -> u64 {
+        let grace = self.grace[tag];
+        let latest = unpaid_from.saturating_add(grace);
+        let stops = self.plan.0.iter().map(|part| part.stop(grace)).filter(|stop| (unpaid_from..latest).contains(stop));
+        stops.filter(|stop| self.graced_balance(place, tag, *stop) < 0).min().unwrap_or(latest)
+    }
+
+    /// "If a transfer causes a shortage, the grace period starts at the transfer. It does not outlast a final end of the
+    /// account's last term."
+    fn is_in_grace(&self, place: usize, tag: Tag) -> bool {
+        let can_cover = |part: &&Part| part.tag == tag || tag == BASE && self.related(part.tag, tag);
+        let started = self.plan.0.iter().filter(can_cover).filter(|part| part.start <= self.now);
+        let last_term = started.max_by_key(|part| (part.end, part.final_end));
+        let final_end = last_term.map_or(NEVER, |part| part.final_end);
+        let transferred = match self.transferred_in_use.get(&(place, tag)) {
+            Some((at, held)) if self.now < final_end.min(at + self.grace[tag]) => *held as i64,
+            _ => 0,
+        };
+        self.graced_balance(place, tag, self.now) + transferred >= 0
     }
 
     /// How many more a product must get.
@@ -340,16 +355,17 @@ impl Model {
         let for_all = self.runs_out(place, tag, |tag| self.sum(place, tag, booked));
         let alone = self.runs_out(place, tag, |other| if other == tag { shown.count } else { 0 });
         self.require((for_all..=alone).contains(&shown.paid_until.max(now)), "an answer says what is paid", tag);
-        let least = for_all.saturating_add(if self.has_final_end(tag) { 0 } else { self.grace[tag] });
+        let least = self.grace_ends(place, tag, for_all);
         let most = alone.saturating_add(self.grace[tag]);
         self.require(shown.valid_until <= most, "an answer ends with the grace", tag);
         if for_all > now {
             self.require(shown.compliant, "what is paid for is in compliance", tag);
             self.require(shown.valid_until >= least.min(now + ANSWER_LIFE), "an answer includes the grace", tag);
             let expected = borrow.map(|until| until.min(least));
-            let is_owed = tag == SEAT && self.kept(place, tag, used, |other| other != old.label) > 0;
-            // A response has one denial for each license, so that of a lower count hides the rule.
-            let is_reserved = is_owed && (shown.refusal.contains("Rule: reserve") || shown.count < old.wants);
+            // "A new rule does not revoke licenses that products already hold, but a holder that violates it cannot
+            // borrow them."
+            let reserved_for_others = self.kept(place, tag, used, |other| other != old.label) as i64;
+            let is_reserved = tag == SEAT && self.room(place, tag, booked) < reserved_for_others;
             self.require(is_reserved || shown.borrowed_until >= expected, "what is paid for can be borrowed", tag);
         }
         if shown.borrowed_until > old.told.borrowed_until {

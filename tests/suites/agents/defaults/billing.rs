@@ -16,7 +16,10 @@ enum Payment {
     OnTime,
     /// The card is charged in the afternoon of the first day.
     SameDay,
+    /// On any day of the grace period.
     Late,
+    /// In the afternoon of the grace period's last day.
+    LastMoment,
     Twice,
     /// A dispute is won, and its two states arrive in the wrong order.
     OutOfOrder,
@@ -41,12 +44,15 @@ pub struct Subscription {
 }
 
 impl Subscription {
-    /// It starts as a trial, which is paid on its last day. Each kind of payment comes within the next eight.
+    /// It starts as a trial, which is paid on its last day. Each kind of payment comes within the next nine.
     pub fn new(tag: &'static str, first_day: Date, random: &mut StdRng) -> Self {
         use Payment::*;
-        let mut payments = vec![SameDay, Late, Twice, OutOfOrder, NotAtAll, AfterCancellation, AfterRefund];
-        payments.shuffle(random);
-        payments.push(OnTime);
+        // A late payment leaves too little of its month to cancel or refund it, so a usual payment follows.
+        let mut runs: [&[Payment]; 6] =
+            [&[Late, Twice], &[LastMoment, SameDay], &[OutOfOrder], &[NotAtAll], &[AfterCancellation], &[AfterRefund]];
+        runs.shuffle(random);
+        let mut payments = [&[OnTime], &runs.concat()[..]].concat();
+        payments.reverse();
         let (unpaid_from, next) = (first_day + TRIAL_DAYS.days(), (OnTime, first_day));
         let mut new = Self { tag, unpaid_from, is_final: true, is_refunded: false, payments, next };
         new.plan(random);
@@ -80,7 +86,8 @@ impl Subscription {
         let delay = match payment {
             Payment::OnTime | Payment::Twice | Payment::OutOfOrder => -1,
             Payment::SameDay => 0,
-            Payment::Late => random.random_range(2..12),
+            Payment::Late => random.random_range(1..GRACE_DAYS),
+            Payment::LastMoment => GRACE_DAYS - 1,
             Payment::NotAtAll => GRACE_DAYS + random.random_range(4..10),
             Payment::AfterCancellation => random.random_range(4..10),
             Payment::AfterRefund => -5,
@@ -91,7 +98,8 @@ impl Subscription {
     /// The commands of this afternoon.
     pub fn bill(&mut self, today: Date, random: &mut StdRng) -> Vec<String> {
         match self.next {
-            (_, day) if day == today => self.pay(today, random),
+            // After a very late payment, the next one may be overdue already.
+            (_, day) if day <= today => self.pay(today, random),
             (Payment::AfterCancellation, _) if !self.is_final && today + 15.days() >= self.unpaid_from => {
                 self.is_final = true;
                 vec![self.state("--ends", today, 12)]

@@ -331,6 +331,18 @@ impl Run {
         Err("a waiter starves")
     }
 
+    /// "Today's need is at least today's peak usage." A substitute's seat counts for the substitute, so only the sum holds.
+    fn check_requirement(&self) -> Checked {
+        let state = &self.farm.server.state;
+        let required = |license| {
+            let license = self.farm.license(license);
+            let requirement = state.requirement(self.farm.server.vas[0], license);
+            if license.policy.lease_seconds > 0 { requirement.need_on(state.today()) } else { requirement.quantity }
+        };
+        let in_use = (0..LICENSES).filter_map(|license| self.farm.pool(license)).map(|pool| pool.in_use);
+        never((0..LICENSES).map(required).sum::<u64>() < in_use.sum(), "less is required than is in use")
+    }
+
     fn play(&mut self) -> Checked {
         (0..STEPS).try_for_each(|_| self.step())?;
         self.farm.check_indexes();
@@ -342,6 +354,7 @@ impl Run {
             self.farm.run(Command::NoteNeeds { needs });
         }
         never(!new_needs(&self.farm.server.state).is_empty(), "a need is recorded again and again")?;
+        self.check_requirement()?;
         self.serve_all_under_load()?;
         self.farm.server.now += Millis::HOUR;
         self.farm.run(Command::PassTime);
