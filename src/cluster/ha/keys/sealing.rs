@@ -15,7 +15,7 @@ use documents::next_server_key;
 use futures::future::BoxFuture;
 use ledger::Ledger;
 use license::{
-    ClusterCa, Command, Digest32, Member, RESEALED_PER_COMMAND, Resealed, SealedPlace, Sealing, SealingKeyId,
+    ClusterCa, Command, Digest32, Member, Millis, RESEALED_PER_COMMAND, Resealed, SealedPlace, Sealing, SealingKeyId,
     ServerCertificate, State, UPKEEP,
 };
 use net::{AdminError, Kind};
@@ -145,27 +145,40 @@ impl Keeper<'_> {
         let key = sealer.add(key);
         replace_sealing_key(&self.own.config.data_dir, sealer)?;
         node_keys.insert(me, self.own.replace_key(&self.node_tls, state)?);
-        let former = self.own.identity.authority().context("this node has no cluster CA")?;
-        let name = format!("{} cluster CA {}", self.own.identity.file.name, hex::encode(&key[..4]));
         let now = state.time((self.own.clock)());
-        let (ca, bridge) = former.successor(&name, CLUSTER_CA_DAYS, BRIDGE_DAYS, now)?;
-        let before = state.server_certificate().cluster_ca.iter().flat_map(|ca| ca.bridges.clone());
-        let in_force = before.filter(|bridge| ca::not_after(bridge).is_ok_and(|end| now < end));
-        let cluster_ca = ClusterCa {
-            certificate: ca.cert_der().to_vec(),
-            bridges: std::iter::once(bridge).chain(in_force).take(MAX_BRIDGES).collect(),
-            key: sealer.seal_with(key, ServerCertificate::CA_KEY_CONTEXT, ca.key_pkcs8())?,
-        };
-        let own = state.server_certificate().own_key.as_ref();
-        let server_key = own.map(|own| next_server_key(own, sealer, key)).transpose()?;
-        let previous = sealer.in_force();
-        let mut begin = Command::BeginResealing { key, previous, cluster_ca, server_key, node_keys };
-        if state.has_cluster_trust() {
-            let link = former.cross_sign(&ca, now, CLUSTER_CA_DAYS, license::MAX_FORMER_CAS as u8)?;
-            begin = Command::WithCaLink { former: former.cert_der().to_vec(), link, command: begin.into() };
-        }
+        let begin = begin_rotation(&self.own.identity, state, key, node_keys, now)?;
         Ok(commit(&*self.ledger, UPKEEP, begin).await?)
     }
+}
+
+/// The command that puts the sealing key `key` in force, with a new cluster CA that the present one certifies.
+pub fn begin_rotation(
+    identity: &NodeIdentity,
+    state: &State,
+    key: SealingKeyId,
+    node_keys: BTreeMap<u64, Digest32>,
+    now: Millis,
+) -> Result<Command> {
+    let sealer = identity.sealer.as_ref().context("a witness has no keys to rotate")?;
+    let former = identity.authority().context("this node has no cluster CA")?;
+    let name = format!("{} cluster CA {}", identity.file.name, hex::encode(&key[..4]));
+    let (ca, bridge) = former.successor(&name, CLUSTER_CA_DAYS, BRIDGE_DAYS, now)?;
+    let before = state.server_certificate().cluster_ca.iter().flat_map(|ca| ca.bridges.clone());
+    let in_force = before.filter(|bridge| ca::not_after(bridge).is_ok_and(|end| now < end));
+    let cluster_ca = ClusterCa {
+        certificate: ca.cert_der().to_vec(),
+        bridges: std::iter::once(bridge).chain(in_force).take(MAX_BRIDGES).collect(),
+        key: sealer.seal_with(key, ServerCertificate::CA_KEY_CONTEXT, ca.key_pkcs8())?,
+    };
+    let own = state.server_certificate().own_key.as_ref();
+    let server_key = own.map(|own| next_server_key(own, sealer, key)).transpose()?;
+    let previous = sealer.in_force();
+    let begin = Command::BeginResealing { key, previous, cluster_ca, server_key, node_keys };
+    if !state.has_cluster_trust() {
+        return Ok(begin);
+    }
+    let link = former.cross_sign(&ca, now, CLUSTER_CA_DAYS, license::MAX_FORMER_CAS as u8)?;
+    Ok(Command::WithCaLink { former: former.cert_der().to_vec(), link, command: begin.into() })
 }
 
 fn others(state: &State, me: u64) -> impl Iterator<Item = &Member> {
@@ -276,7 +289,7 @@ mod tests {
     use ledger::{Fault, MemoryLedger, Observer, ProposeError};
     use license::BatchAuth;
     use license::{
-        AccountId, AccountKeys, AccountRequest, Millis, Outcome, Request, Role, Sealed, Token, User, VirtualAccountId,
+        AccountId, AccountKeys, AccountRequest, Outcome, Request, Role, Sealed, Token, User, VirtualAccountId,
     };
     use pki::jws::{Algorithm, SigningKey};
 

@@ -3,9 +3,9 @@
 
 use super::*;
 use ha::identity::ClusterCa;
+use ha::keys::sealing::begin_rotation;
 use license::{
-    Changes, Command, DATA_VERSION, MAX_FORMER_CAS, Outcome, Record, RecordKey, Request, Role, ServerNames, Settings,
-    Stamp, User,
+    Changes, Command, DATA_VERSION, Outcome, Record, RecordKey, Request, Role, ServerNames, Settings, Stamp, User,
 };
 use pki::jws::{Algorithm, SigningKey};
 use std::sync::Arc;
@@ -58,21 +58,17 @@ impl Server {
     }
 
     fn rotate(&mut self) {
-        let former = self.identity.authority().unwrap();
-        let previous = self.sealer().in_force();
         let key = self.sealer().add(pki::seal::fresh_key());
-        let (next, bridge) = former.successor(&format!("CA {key:?}"), 7_300, 90, self.now).unwrap();
-        let link = former.cross_sign(&next, self.now, 7_300, MAX_FORMER_CAS as u8).unwrap();
-        let certificate = next.cert_der().to_vec();
-        let sealed = self.sealer().seal_with(key, ServerCertificate::CA_KEY_CONTEXT, next.key_pkcs8()).unwrap();
-        let cluster_ca = license::ClusterCa { certificate: certificate.clone(), bridges: vec![bridge], key: sealed };
-        let begin = Command::BeginResealing { key, previous, cluster_ca, server_key: None, node_keys: [].into() };
-        let command = Command::WithCaLink { former: former.cert_der().to_vec(), link, command: begin.into() };
+        let command = begin_rotation(&self.identity, &self.state, key, [].into(), self.now).unwrap();
         self.run(command.clone());
         self.run(command);
         // The resealing is taken as done.
         self.state = State::from_records(self.state.records().filter(|(key, _)| *key != RecordKey::Sealing));
-        self.identity.ca.store(Arc::new(ClusterCa { certificate, bridges: Vec::new(), authority: Some(next.into()) }));
+        let license::ClusterCa { certificate, bridges, key } =
+            self.state.server_certificate().cluster_ca.clone().unwrap();
+        let key = self.sealer().open(ServerCertificate::CA_KEY_CONTEXT, &key).unwrap();
+        let authority = Some(Authority::from_parts(certificate.clone(), key).unwrap().into());
+        self.identity.ca.store(Arc::new(ClusterCa { certificate, bridges, authority }));
     }
 
     /// The certificate that a new connection string names.
