@@ -22,6 +22,8 @@ missing_packages() {
             [ldapmodify]=ldap-utils [cmake]=cmake [pkg-config]=pkg-config)
         package+=([podman]=podman [runc]=runc [/usr/lib/podman/netavark]=netavark
             [/usr/lib/podman/aardvark-dns]=aardvark-dns [/usr/sbin/iptables]=iptables)
+        # For hosts that boot the package.
+        package+=([systemd-nspawn]=systemd-container [mmdebstrap]=mmdebstrap)
         # For the example of the C library with its own transport.
         cc -E -include curl/curl.h -include openssl/ssl.h - </dev/null &>/dev/null ||
             missing+=(libcurl4-openssl-dev libssl-dev)
@@ -32,7 +34,7 @@ missing_packages() {
         # The syslog server for the test of notices.
         compgen -G '/usr/lib/*/rsyslog/lmnsd_ossl.so' >/dev/null || missing+=(rsyslog-openssl)
     fi
-    [ "$1" != all ] || package+=([systemd-nspawn]=systemd-container [mmdebstrap]=mmdebstrap [lintian]=lintian
+    [ "$1" != all ] || package+=([lintian]=lintian
         [rpmbuild]=rpm [rpmlint]=rpmlint [wine]=wine [mvn]=maven [gpg]=gnupg [gpgv]=gpgv [debsig-verify]=debsig-verify
         [qemu-aarch64]=qemu-user [aarch64-linux-gnu-strip]=binutils-aarch64-linux-gnu)
     [ "$1" != all ] || package+=([/usr/sbin/slurmctld]=slurmctld [/usr/sbin/slurmd]=slurmd [/usr/sbin/slurmdbd]=slurmdbd

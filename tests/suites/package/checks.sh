@@ -2,8 +2,8 @@
 # What both packages promise. The script that reads this defines `put REVISION` and `remove`.
 # shellcheck source=tests/suites/package/host.sh
 source tests/suites/package/host.sh
+add_host host.example.com 192.0.2.5
 
-property() { host systemctl show --value --property "$2" "$1"; }
 state() { echo "<$(host systemctl is-enabled "$1" || true) $(property "$1" ActiveState)>"; }
 # is UNIT ENABLED ACTIVE
 is() { says "<$2 $3>" state "$1"; }

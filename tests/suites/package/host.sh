@@ -1,11 +1,12 @@
 # shellcheck shell=bash
-# A small Debian that never had licraft, with its own systemd and no way to any network. Changes to it stay in memory.
+# Hosts with a small Debian that never had licraft. Each has its own systemd, and reaches only the other hosts. Changes to
+# them stay in memory.
 # The script that reads this must run in its own namespaces for mounts and processes, with the arguments CACHE, where
-# that Debian is kept between runs, and PACKAGES, a folder that it sees as /mnt.
+# that Debian is kept between runs, and PACKAGES, a folder that the hosts see as /mnt.
 set -Eeuo pipefail
 trap 'echo "failed at ${BASH_SOURCE[0]}:$LINENO: $BASH_COMMAND" >&2' ERR
 contents=adduser,ca-certificates,curl,iproute2,rpm,systemd
-base=$1/debian-$(cksum <<<$contents | cut -d' ' -f1) packages=$2 root=/run/host-under-test/root
+base=$1/debian-$(cksum <<<$contents | cut -d' ' -f1) packages=$2
 
 mkdir -p "$1"
 (
@@ -22,11 +23,12 @@ mkdir -p "$1"
 ) 9>"$base.lock"
 
 mount -t tmpfs none /run
-mkdir -p $root /run/{changes,work}
-mount -t overlay overlay -o "lowerdir=$base,upperdir=/run/changes,workdir=/run/work" $root
-echo host.example.com >$root/etc/hostname
+ip netns add switch
+ip -n switch link add bridge up type bridge
 
-# systemd takes over the control group in which it starts, so it gets a new one below ours.
+# By the name of the host: its systemd-nspawn while it runs, and its systemd.
+declare -A container init
+# systemd takes over the control group in which it starts, so each host gets a new one below these.
 groups=() own=licraft-test-$SRANDOM
 while read -r folder type options; do
     [[ $type == cgroup2 || $options == *name=systemd* ]] || continue
@@ -35,7 +37,27 @@ while read -r folder type options; do
 done < <(findmnt --raw --noheadings --types cgroup,cgroup2 --output TARGET,FSTYPE,OPTIONS)
 mkdir "${groups[@]}"
 
-host() { nsenter --target "$init" --all env -i PATH=/usr/sbin:/usr/bin "$@" </dev/null; }
+# on NAME: the next commands are for this host, whose files are in $root.
+on() { current=$1 root=/run/hosts/$1/root; }
+
+# add_host NAME ADDRESS: boots a new host, and selects it.
+add_host() {
+    local directory=/run/hosts/$1
+    on "$1"
+    mkdir -p "$directory"/{root,changes,work}
+    mount -t overlay overlay -o "lowerdir=$base,upperdir=$directory/changes,workdir=$directory/work" "$root"
+    echo "$1" >"$root/etc/hostname"
+    ip netns add "$1"
+    ip -n switch link add "to-${2##*.}" up master bridge type veth peer name eth0 netns "$1"
+    ip -n "$1" addr add "$2/24" dev eth0
+    ip -n "$1" link set eth0 up
+    # The node finds its address through the default route.
+    ip -n "$1" route add default via "${2%.*}.1"
+    boot
+}
+
+host_with_input() { nsenter --target "${init[$current]}" --all env -i PATH=/usr/sbin:/usr/bin "$@"; }
+host() { host_with_input "$@" </dev/null; }
 not() { ! "$@"; }
 
 # says TEXT COMMAND...: the command succeeds, and prints this.
@@ -55,33 +77,40 @@ soon() {
     "$@"
 }
 
+property() { host systemctl show --value --property "$2" "$1"; }
+
 has_booted() {
-    init=$(pgrep --parent "$container" --exact systemd) && host systemctl is-active --quiet multi-user.target
+    init[$current]=$(pgrep --parent "${container[$current]}" --exact systemd) &&
+        host systemctl is-active --quiet multi-user.target
 }
 
 boot() {
+    mkdir "${groups[@]/%//$current}"
     (
-        for group in "${groups[@]}"; do echo 0 >"$group/cgroup.procs"; done
-        exec systemd-nspawn --quiet --directory $root --register=no --keep-unit --private-network --console=read-only \
-            --resolv-conf=off --link-journal=no "--bind-ro=$packages:/mnt" --boot
+        for group in "${groups[@]}"; do echo 0 >"$group/$current/cgroup.procs"; done
+        exec systemd-nspawn --quiet --directory "$root" --machine "$current" --register=no --keep-unit \
+            "--network-namespace-path=/run/netns/$current" --capability=CAP_NET_ADMIN \
+            --console=read-only --resolv-conf=off --link-journal=no "--bind-ro=$packages:/mnt" --boot
     ) </dev/null >/dev/null &
-    container=$!
+    container[$current]=$!
     soon has_booted
-    # The node finds its address through the default route.
-    host sh -ec 'ip link add eth0 type veth peer name cable; ip addr add 192.0.2.5/24 dev eth0
-        ip link set cable up; ip link set eth0 up; ip route add default via 192.0.2.1'
 }
 
 power_off() {
-    kill -TERM "$container"
-    wait "$container"
-    find "${groups[@]}" -mindepth 1 -type d -delete
+    local process=${container[$current]}
+    unset "container[$current]"
+    kill -TERM "$process"
+    wait "$process"
+    find "${groups[@]/%//$current}" -type d -delete
 }
 
 end() {
-    [ $? = 0 ] || host journalctl --no-pager --lines 30 >&2 || true
-    power_off || true
-    rmdir "${groups[@]}"
+    local code=$? name
+    for name in "${!container[@]}"; do
+        on "$name"
+        [ $code = 0 ] || host journalctl --no-pager --lines 30 >&2 || true
+        power_off || true
+    done
+    find "${groups[@]}" -type d -delete
 }
 trap end EXIT
-boot

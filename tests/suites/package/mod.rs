@@ -78,7 +78,7 @@ fn packages(format: &str) -> tempfile::TempDir {
     folder
 }
 
-fn on_a_fresh_host(script: &str, packages: &Path) {
+fn on_fresh_hosts(script: &str, packages: &Path) {
     testkit::need_root();
     testkit::need_program("mmdebstrap", "mmdebstrap");
     testkit::need_program("systemd-nspawn", "systemd-container");
@@ -87,19 +87,28 @@ fn on_a_fresh_host(script: &str, packages: &Path) {
 }
 
 #[test]
+fn the_tutorial_works_with_the_package_under_systemd_and_outlasts_reboots() {
+    let directory = tempfile::tempdir().unwrap();
+    said(command("deploy/package").args(["--test", testkit::program(), "--out"]).arg(directory.path()));
+    on_fresh_hosts("tests/suites/package/tutorial", directory.path());
+}
+
+#[test]
 #[ignore = "long: builds packages, and boots a system"]
 fn the_debian_package_is_installed_upgraded_and_removed() {
     testkit::need_program("lintian", "lintian");
     let folder = packages("deb");
     let (package, unpacked) = (folder.path().join("2/debian/licraft.deb"), folder.path().join("unpacked"));
-    said(command("lintian").args(["--no-cfg", "--no-override", "--fail-on", "error,warning"]).arg(&package));
+    // tests/runner/rustc links the binary of the tests to a fixed address.
+    let options = ["--no-cfg", "--no-override", "--suppress-tags", "hardening-no-pie", "--fail-on", "error,warning"];
+    said(command("lintian").args(options).arg(&package));
     assert!(said(command("dpkg-deb").arg("--field").arg(&package).arg("Depends")).contains("ca-certificates"));
     said(command("dpkg-deb").arg("--extract").args([&package, &unpacked]));
     testkit::manual::is_whole_in_package(&unpacked);
 
     let old = [testkit::release(RELEASE_0_1), folder.path().join("0.1")];
     said(command(top().join("tests/suites/package/pack-0.1")).arg(RELEASE_0_1).args(old));
-    on_a_fresh_host("tests/suites/package/debian", folder.path());
+    on_fresh_hosts("tests/suites/package/debian", folder.path());
 }
 
 #[test]
@@ -126,16 +135,18 @@ fn the_rpm_is_installed_upgraded_and_removed() {
     assert!(files.contains("/usr/share/doc/licraft/html/searchindex"), "{files}");
     let has_page = |program: &str| files.contains(&format!("/man1/{program}.1.gz\n"));
     let findings = findings.filter(|line| !line.strip_prefix("W: no-manual-page-for-binary ").is_some_and(has_page));
+    // tests/runner/rustc links the binary of the tests to a fixed address.
+    let findings = findings.filter(|line| !line.contains("position-independent-executable"));
     // The project has no home page, and only `deploy/sign` adds a signature.
     assert_eq!(findings.collect::<Vec<_>>(), ["W: no-url-tag", "E: no-signature"], "{report}");
 
-    on_a_fresh_host("tests/suites/package/rpm", folder.path());
+    on_fresh_hosts("tests/suites/package/rpm", folder.path());
 }
 
 #[test]
 #[ignore = "long: boots a system"]
 fn the_test_command_leaves_no_service_enabled_or_running() {
-    on_a_fresh_host("tests/suites/package/services", tempfile::tempdir().unwrap().path());
+    on_fresh_hosts("tests/suites/package/services", tempfile::tempdir().unwrap().path());
 }
 
 /// Builds the last commit. The other tests run a binary with some optimized crates.
