@@ -42,3 +42,15 @@ pub use store::{Batch, Store, StoreError};
 
 /// The format of the store that this version writes.
 pub const STORE_FORMAT: u32 = store::Meta::FORMAT;
+
+/// Only for `tests/suites/central/parts`.
+#[doc(hidden)]
+pub mod internals {
+    pub use crate::expiry::warnings;
+    pub use crate::orders::EntitlementRecord;
+    pub use crate::pages::Sessions;
+    pub use crate::store::{
+        AccountRecord, CentralEvent, Meta, Order, Registration, ServerRecord, SmartAccount, TlsIssuer, TokenRecord,
+        UNFINISHED, UserRecord, VirtualAccount, key,
+    };
+}

@@ -11,6 +11,7 @@ mod fuzz;
 mod inputs;
 mod legacy;
 mod listing;
+mod messages;
 mod pages;
 mod product;
 mod raft_grpc;

@@ -52,7 +52,7 @@ use connectors::directory::Cache;
 use documents::MAX_DOCUMENT_BYTES;
 use machine::Clock;
 use net::{AdminError, Kind, Problem};
-use sessions::Sessions;
+pub use sessions::Sessions;
 use std::convert::Infallible;
 use std::sync::Arc;
 use tokio::task::JoinSet;

@@ -30,7 +30,7 @@ pub struct Meta {
     /// When old records were last removed.
     #[serde(default)]
     pub tidied: Millis,
-    /// The position in [`Index::OrdersByEnd`](super::Index) up to which the ends of terms are announced.
+    /// The position in `Index::OrdersByEnd` up to which the ends of terms are announced.
     #[serde(default)]
     pub announced_ends: String,
     /// The period whose changes the last restore may have lost.
@@ -565,6 +565,3 @@ pub const RESUME: &str = "Central was restored. Repeat the later orders, then ru
 
 /// How long business records stay after their end: ten years, as bookkeeping commonly needs.
 pub const BOOKS_KEPT: u64 = 3_653 * Millis::DAY;
-
-#[cfg(test)]
-mod tests;

@@ -22,6 +22,7 @@ mod operate;
 mod operators;
 mod orders;
 mod pages;
+mod parts;
 mod programs;
 mod proofs;
 mod proxy;

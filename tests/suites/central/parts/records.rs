@@ -1,8 +1,10 @@
-use super::*;
-use crate::orders::EntitlementRecord;
+//! The JSON of stored records.
+
+use central::internals::*;
 use documents::{FormerKey, TagUsage};
 use fixtures::json_files::readable;
 use license::AuditEntry;
+use serde::Serialize;
 
 const LIFE: &str = r#"{"incarnation":1,"since":5}"#;
 const KEY: &str = r#"{"kty":"OKP","crv":"Ed25519","x":"AQ"}"#;
