@@ -42,12 +42,21 @@ fn breaks(pinned: &Facts, today: &Facts) -> Vec<String> {
     broken(&pinned, today).into_iter().filter(|line| !harmless(line)).collect()
 }
 
+/// One test, because reading the workspace takes seconds.
 #[test]
-fn the_exports_only_grow() {
-    let today = facts(&source);
+fn the_exports_keep_their_promises() {
+    let workspace = Workspace::read(Path::new(""), &source);
+    let today = api::facts(&workspace);
+    the_exports_only_grow(&today);
+    the_list_of_exports_is_frozen(&workspace);
+    the_upgrade_guide_lists_each_change_since_release_0_1(&today);
+    only_generated_modules_are_exported_whole(&workspace);
+}
+
+fn the_exports_only_grow(today: &Facts) {
     for release in &RELEASES[1..] {
-        release.pin(PIN, |directory| pins::write(&directory.join(PIN), &today));
-        assert_eq!(breaks(&release.facts(PIN), &today).join("\n"), "", "this breaks {}", release.file(PIN).display());
+        release.pin(PIN, |directory| pins::write(&directory.join(PIN), today));
+        assert_eq!(breaks(&release.facts(PIN), today).join("\n"), "", "this breaks {}", release.file(PIN).display());
     }
 }
 
@@ -55,23 +64,21 @@ fn the_exports_only_grow() {
 const GENERATED: [&str; 4] = ["proto::admin", "proto::calls", "proto::pairing", "raft::proto"];
 
 /// The exported paths that are not in `pinned`. Existing types may still get methods.
-fn new_exports(pinned: &Facts, read: Read) -> Vec<String> {
+fn new_exports(pinned: &Facts, workspace: &Workspace) -> Vec<String> {
     let is_generated = |path: &str| GENERATED.iter().any(|module| path.starts_with(&format!("{module}::")));
-    let paths = api::paths(&Workspace::read(Path::new(""), read)).into_keys();
+    let paths = api::paths(workspace).into_keys();
     paths.filter(|path| !pinned.contains(path) && !is_generated(path)).collect()
 }
 
-#[test]
-fn the_list_of_exports_is_frozen() {
-    let pinned = Release::named("ad3da48c").facts(PIN);
-    assert_eq!(new_exports(&pinned, &source), [""; 0], "import these from their own crates");
-    let with_one_more = |file: &Path| source(file).replace("pub mod simulate;", "pub mod simulate; pub fn added() {}");
-    assert_eq!(new_exports(&pinned, &with_one_more), ["added"]);
+fn the_list_of_exports_is_frozen(workspace: &Workspace) {
+    let mut pinned = Release::named("ad3da48c").facts(PIN);
+    assert_eq!(new_exports(&pinned, workspace), [""; 0], "import these from their own crates");
+    assert!(pinned.remove("cli::run"));
+    assert_eq!(new_exports(&pinned, workspace), ["cli::run"]);
 }
 
 /// These changes were released before signatures were pinned, so undoing them would break later programs.
-#[test]
-fn the_upgrade_guide_lists_each_change_since_release_0_1() {
+fn the_upgrade_guide_lists_each_change_since_release_0_1(today: &Facts) {
     let guide = source("docs/upgrade-older.md".as_ref());
     let section = guide.split_once("\n## Rust programs").unwrap().1;
     let listed: Vec<_> = section.split('`').skip(1).step_by(2).filter(|code| code.contains("::")).collect();
@@ -79,7 +86,7 @@ fn the_upgrade_guide_lists_each_change_since_release_0_1() {
         let mut rests = listed.iter().filter_map(|path| fact.strip_prefix(path));
         rests.any(|rest| rest.is_empty() || rest.starts_with([':', '.', ' ']))
     };
-    let mut missing = breaks(&RELEASES[0].facts(PIN), &facts(&source));
+    let mut missing = breaks(&RELEASES[0].facts(PIN), today);
     missing.retain(|line| {
         let fact = line.split_once(": ").unwrap().1;
         let has_no_public_name = fact.starts_with("_::") || fact.ends_with("From<EntitleArgs>");
@@ -88,10 +95,8 @@ fn the_upgrade_guide_lists_each_change_since_release_0_1() {
     assert_eq!(missing.join("\n"), "");
 }
 
-#[test]
-fn only_generated_modules_are_exported_whole() {
-    let workspace = Workspace::read(Path::new(""), &source);
-    let mut whole = api::paths(&workspace);
+fn only_generated_modules_are_exported_whole(workspace: &Workspace) {
+    let mut whole = api::paths(workspace);
     whole.retain(|_, definition| definition[0] != ROOT && workspace.is_public_module(definition));
     assert_eq!(Vec::from_iter(whole.keys()), GENERATED);
     for (path, module) in workspace.modules.iter().filter(|(path, _)| path[0] == ROOT) {
