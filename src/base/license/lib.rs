@@ -16,7 +16,7 @@
 //! - Accounts write their events to `history`, which asks them when they were created.
 
 #![deny(clippy::disallowed_types, clippy::disallowed_methods, clippy::disallowed_macros, clippy::float_arithmetic)]
-#![forbid(unsafe_code)]
+#![deny(unsafe_code)]
 
 mod basics;
 

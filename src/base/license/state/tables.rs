@@ -55,6 +55,19 @@ macro_rules! records {
             pub(crate) index: Index,
         }
 
+        // The compiler would derive both traits, but it would walk through all tables again for each async method that
+        // holds a state. That is half of the time to compile the crates of a node.
+        // SAFETY: all fields are `Send` and `Sync`, which the constant below proves.
+        #[allow(unsafe_code)]
+        unsafe impl Send for State {}
+        #[allow(unsafe_code)]
+        unsafe impl Sync for State {}
+        const _: fn(&State) = |State { $($field,)+ index }| {
+            fn is_send_and_sync(_: &(impl Send + Sync)) {}
+            $(is_send_and_sync($field);)+
+            is_send_and_sync(index);
+        };
+
         /// The key of a record: its table, and the key there. Images and snapshots have the records in this order.
         #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
         pub enum RecordKey {
