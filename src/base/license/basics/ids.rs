@@ -77,8 +77,8 @@ impl Millis {
     /// The day in UTC, as `2030-12-31`.
     #[must_use]
     pub fn day(self) -> String {
-        let moment = time::OffsetDateTime::from_unix_timestamp((self.0 / 1_000).cast_signed());
-        moment.map_or(time::Date::MAX, time::OffsetDateTime::date).to_string()
+        let since_epoch = jiff::SignedDuration::from_secs((self.0 / 1_000).cast_signed());
+        jiff::civil::date(1970, 1, 1).saturating_add(since_epoch).to_string()
     }
 
     /// The last day of something that ends at this time.

@@ -55,17 +55,14 @@ pub fn person(what: &str, person: &str) -> Result<(), Refusal> {
 
 /// Days in this form compare like texts.
 pub fn day(what: &str, text: &str) -> Result<(), Refusal> {
-    let read = || {
-        let month = text.get(5..7)?.parse::<u8>().ok()?.try_into().ok()?;
-        ::time::Date::from_calendar_date(text.get(..4)?.parse().ok()?, month, text.get(8..)?.parse().ok()?).ok()
-    };
-    let day = read().filter(|day| day.to_string() == text);
+    let day = text.parse::<jiff::civil::Date>().ok().filter(|day| day.year() >= 0 && day.to_string() == text);
     day.map(drop).ok_or_else(|| invalid(format!("The {what} is no day; write it like 2030-12-31.")))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::basics::Millis;
     use crate::basics::Reason;
 
     #[test]
@@ -76,6 +73,18 @@ mod tests {
         for bad in ["", " a", "a ", "a/b", "a\nb", "a\0", &"x".repeat(MAX_NAME + 1)] {
             assert_eq!(name("name", bad).unwrap_err().reason, Reason::Invalid, "{bad:?}");
         }
+    }
+
+    #[test]
+    fn days_have_one_spelling_and_end_with_the_year_9999() {
+        for good in ["0000-01-01", "2028-02-29", "9999-12-31"] {
+            assert!(day("day", good).is_ok(), "{good}");
+        }
+        for bad in ["2030-02-29", "2030-1-01", "20300101", "2030-01-01T00:00", "-000001-01-01", "+002030-01-01"] {
+            assert!(day("day", bad).is_err(), "{bad}");
+        }
+        let days = [0, Millis::DAY - 1, Millis::DAY, 253_402_300_799_999, u64::MAX].map(|at| Millis(at).day());
+        assert_eq!(days, ["1970-01-01", "1970-01-01", "1970-01-02", "9999-12-31", "9999-12-31"]);
     }
 
     #[test]
