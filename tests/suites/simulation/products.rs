@@ -39,6 +39,8 @@ struct Product {
 pub struct Products {
     world: &'static World,
     all: Vec<Product>,
+    /// The run waits only for each product to get its license once more, so holders pass theirs on quickly.
+    is_ending: Cell<bool>,
 }
 
 impl Products {
@@ -48,7 +50,7 @@ impl Products {
             .enumerate()
             .map(|(serial, license)| Product::new(world, serial, license))
             .collect::<Result<_>>()?;
-        let products = &*Box::leak(Box::new(Self { world, all }));
+        let products = &*Box::leak(Box::new(Self { world, all, is_ending: false.into() }));
         for product in &products.all {
             products.call(product, Call::Register { token: token.to_owned(), new_key: false }, None).await??;
             spawn(products.work(product));
@@ -58,6 +60,7 @@ impl Products {
 
     pub async fn until_all_granted(&self) -> Result<()> {
         let since = Some(Instant::now());
+        self.is_ending.set(true);
         let starving = || self.all.iter().filter(|product| product.last_granted.get() <= since);
         let result = self
             .world
@@ -94,21 +97,27 @@ impl Products {
             if granted {
                 product.last_granted.set(Some(Instant::now()));
             }
-            if granted && rand::random_bool(0.25) {
+            if granted && !self.is_ending.get() && rand::random_bool(0.25) {
                 // It renews as late as it may.
                 sleep(SEAT_LEASE.mul_f64(rand::random_range(0.5..0.95))).await;
                 self.check_kept(product.license).await?;
             }
-            let longest = if granted { 8.0 } else { 2.0 };
+            let longest = match (self.is_ending.get(), granted) {
+                (false, true) => 8.0,
+                (false, false) => 2.0,
+                (true, true) => 0.2,
+                (true, false) => 1.0,
+            };
             self.maintain(product, SECOND.mul_f64(rand::random_range(0.0..longest))).await?;
         }
     }
 
     async fn maintain(&self, product: &Product, duration: Duration) -> Result<()> {
         let end = Instant::now() + duration;
-        while Instant::now() < end {
+        let was_ending = self.is_ending.get();
+        while Instant::now() < end && self.is_ending.get() == was_ending {
             let due = Duration::from_millis(product.core.borrow().due_in(now()));
-            sleep(due.min(end - Instant::now())).await;
+            sleep(due.min(end - Instant::now()).min(SECOND)).await;
             if due.is_zero()
                 && let Err(error) = self.call(product, Call::Maintain, None).await?
             {

@@ -17,35 +17,40 @@ fn simulate(arguments: &str) -> u64 {
     report.split(' ').next().unwrap().parse().unwrap()
 }
 
-/// Random faults, with `seeds` in CI and twice as many with `tests/run --all`.
+/// The number of seeds in CI, or with `tests/run --all`.
+fn seeds(in_ci: u64, in_all: u64) -> u64 {
+    if std::env::var_os("LICRAFT_TEST_ALL").is_some() { in_all } else { in_ci }
+}
+
+/// Random faults.
 fn campaign(setup: &str, first_seed: u64, seeds: u64) {
-    let seeds = if std::env::var_os("LICRAFT_TEST_ALL").is_some() { 2 * seeds } else { seeds };
     let seconds = simulate(&format!("{first_seed} --seeds={seeds} --episodes=5 {setup}"));
     assert!(seconds > 80 * seeds, "only {seconds} s were simulated");
 }
 
 mod simulation {
-    use super::{campaign, simulate};
+    use super::{campaign, seeds, simulate};
 
     #[test]
     fn two_nodes_with_a_witness_stay_safe_and_recover() {
-        campaign("--topology=witness --access=vip", 1000, 3);
-        campaign("--topology=witness --access=balancer", 1100, 1);
-        campaign("--topology=witness", 1200, 1);
+        campaign("--topology=witness --access=vip", 1000, seeds(1, 6));
+        campaign("--topology=witness --access=balancer", 1100, seeds(1, 2));
+        campaign("--topology=witness", 1200, seeds(1, 2));
     }
 
     #[test]
     fn two_nodes_stay_safe_and_recover() {
-        campaign("--pair=tiebreaker --fence=false", 2000, 2);
-        campaign("--pair=continue --access=vip --fence=false", 2100, 1);
-        campaign("--topology=two", 2200, 1);
+        campaign("--pair=tiebreaker --fence=false", 2000, seeds(1, 4));
+        campaign("--pair=continue --access=vip --fence=false", 2100, seeds(1, 2));
+        campaign("--topology=two", 2200, seeds(1, 2));
     }
 
     #[test]
     fn a_pair_continues_as_far_as_its_mode_allows() {
+        let seeds = seeds(1, 2);
         for mode in ["continue", "tiebreaker"] {
-            simulate(&format!("1 --seeds=2 --episodes=2 --episode=lasting-fault --pair={mode}"));
-            simulate(&format!("1 --seeds=2 --episodes=2 --episode=flapping --pair={mode}"));
+            simulate(&format!("1 --seeds={seeds} --episodes=2 --episode=lasting-fault --pair={mode}"));
+            simulate(&format!("1 --seeds={seeds} --episodes=2 --episode=flapping --pair={mode}"));
         }
     }
 
@@ -58,8 +63,8 @@ mod simulation {
 
     #[test]
     fn three_nodes_stay_safe_and_recover() {
-        campaign("--topology=three --access=vip", 3000, 1);
-        campaign("--topology=three", 3100, 1);
+        campaign("--topology=three --access=vip", 3000, seeds(1, 2));
+        campaign("--topology=three", 3100, seeds(1, 2));
     }
 
     #[test]
@@ -84,7 +89,7 @@ mod simulation {
 
     #[test]
     fn any_two_nodes_serve_after_a_shutdown_by_signals() {
-        simulate("4 --seeds=4 --episode=shutdown --topology=witness");
+        simulate(&format!("4 --seeds={} --episode=shutdown --topology=witness", seeds(2, 4)));
     }
 
     #[test]
@@ -108,7 +113,7 @@ mod simulation {
         for episode in
             ["name-failure", "unlisted-node", "boot-without-dns", "swapped-addresses", "restore-beside-original"]
         {
-            simulate(&format!("1 --seeds=4 --episodes=1 --episode={episode}"));
+            simulate(&format!("1 --seeds={} --episodes=1 --episode={episode}", seeds(2, 4)));
         }
     }
 
