@@ -1,6 +1,7 @@
 """The last lines of tests/run: the time of each step and suite, what failed, and what could not run.
 
-Usage: report.py DIRECTORY, which has the steps.tsv of tests/runner/steps.sh and the JUnit files of nextest.
+Usage: report.py DIRECTORY SECONDS. The directory has the steps.tsv of tests/runner/steps.sh and the JUnit files of
+nextest. The seconds are those of the whole run, in which steps can overlap.
 """
 
 import re
@@ -47,7 +48,7 @@ def grouped(results: list[Result], field: str) -> dict[str, list[Result]]:
     return groups
 
 
-def print_times(steps: list[Result], tests: list[Result]) -> None:
+def print_times(steps: list[Result], tests: list[Result], total: int) -> None:
     print(f"\n{'suite':<28}{'tests':>6}{'seconds':>9}  slowest test (tests run side by side)")
     for suite, own in sorted(grouped(tests, "suite").items()):
         slowest = max(own, key=lambda test: test.seconds)
@@ -56,15 +57,15 @@ def print_times(steps: list[Result], tests: list[Result]) -> None:
     print(f"\n{'step':<34}{'seconds':>9}")
     for step in steps:
         print(f"{step.name:<34}{step.seconds:>9.0f}")
-    print(f"{'total':<34}{sum(step.seconds for step in steps):>9.0f}\n")
+    print(f"{'total':<34}{total:>9}\n")
 
 
-def main(results: Path) -> int:
+def main(results: Path, seconds: int) -> int:
     steps = read_steps(results / "steps.tsv")
     tests = [read_test(case) for junit in results.glob("*.xml") for case in ElementTree.parse(junit).iter("testcase")]
     outcomes = grouped(tests + [step for step in steps if step.outcome != "passed"], "outcome")
     passed, failed, skipped = outcomes["passed"], outcomes["failed"], outcomes["skipped"]
-    print_times(steps, tests)
+    print_times(steps, tests, seconds)
     for result in failed:
         print(f"FAILED: {result.name} {result.reason}".rstrip())
     for reason, own in grouped(skipped, "reason").items():
@@ -78,4 +79,4 @@ def main(results: Path) -> int:
 
 
 if __name__ == "__main__":
-    sys.exit(main(Path(sys.argv[1])))
+    sys.exit(main(Path(sys.argv[1]), int(sys.argv[2])))

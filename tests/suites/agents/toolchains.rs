@@ -24,6 +24,7 @@ fn go(version: &str) {
 }
 
 #[test]
+#[ignore = "long: downloads a toolchain; `go_conforms` checks all rules with the Go of this machine"]
 fn newest_go() {
     go("1.26");
 }
