@@ -262,3 +262,12 @@ async fn a_shutdown_does_not_wait_for_idle_or_stuck_connections_longer_than_allo
     assert!(closes(&mut stuck).await);
     TcpStream::connect(("127.0.0.1", port)).await.unwrap_err();
 }
+
+/// `Cargo.toml` says why this holds only up to a certain version of rustls.
+#[test]
+fn a_tls_hello_fits_into_the_smallest_packet() {
+    let config = pki::tls::probe_client().unwrap();
+    let mut client = rustls::ClientConnection::new(config.into(), "licenses.example".try_into().unwrap()).unwrap();
+    let size = client.write_tls(&mut Vec::new()).unwrap();
+    assert!((1..1_200).contains(&size), "{size} bytes");
+}
