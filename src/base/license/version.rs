@@ -152,6 +152,18 @@ impl State {
         self.data_version() >= 10
     }
 
+    /// Whether all nodes record which hosts products know, and take a cluster without a shared address for deployed.
+    #[must_use]
+    pub fn has_product_addresses(&self) -> bool {
+        self.data_version() >= 11
+    }
+
+    /// Whether all nodes record an interruption without a change of the active node.
+    #[must_use]
+    pub fn has_interruptions(&self) -> bool {
+        self.data_version() >= 11
+    }
+
     /// Whether all nodes support secrets of [`crate::MAX_LONG_SECRET`] bytes.
     #[must_use]
     pub fn has_long_secrets(&self) -> bool {

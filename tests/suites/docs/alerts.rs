@@ -22,6 +22,11 @@ fn cause(kind: AlertKind) -> String {
             .into(),
         LicensesRunningOut => "the use of a license has reached the setting `licenses-in-use-percent`".into(),
         LicensesExpiring => "a term ends [soon](../terms.md#alerts), and leaves fewer licenses".into(),
+        ProductsStranded => {
+            "products [know too few addresses](../cluster.md#how-products-find-the-active-node) to reach the server, now \
+             or after a failover"
+                .into()
+        }
         LicensesSuspended => {
             "the vendor has suspended a subscription; a channel for `licenses-expired` receives it too".into()
         }

@@ -51,6 +51,8 @@ pub enum AlertKind {
     /// A product without a user or host has passed a rule that might apply to it.
     RuleBypassed,
     LicensesSuspended,
+    /// Products know too few of the current addresses to reach the server, now or after a failover.
+    ProductsStranded,
 }
 
 /// Who raises and clears an alert.
@@ -111,6 +113,7 @@ kinds! {
     CredentialExpiring: "credential-expiring", "Credential Expiring", Node, 7;
     RuleBypassed: "rule-bypassed", "Rule Bypassed", Node, 8;
     LicensesSuspended: "licenses-suspended", "Licenses Suspended", Records, 10;
+    ProductsStranded: "products-stranded", "Products Stranded", Node, 11;
 }
 
 impl AlertKind {

@@ -675,6 +675,17 @@ pub enum Command {
         link: Vec<u8>,
         command: Box<Command>,
     },
+    /// Adds a host to the [`crate::UsedHosts`] of each instance. `None` removes its record.
+    NoteUsedHosts {
+        sightings: Vec<(InstanceId, Option<String>)>,
+    },
+    /// The active node has served nobody for `gap_ms`, although it has kept its role.
+    NoteInterruption {
+        node_id: u64,
+        term: u64,
+        cause: String,
+        gap_ms: u64,
+    },
     #[cfg(feature = "next")]
     NoteUser {
         name: String,

@@ -20,6 +20,8 @@ impl Command {
         match self {
             #[cfg(feature = "next")]
             Self::NoteUser { .. } => 12,
+            Self::NoteUsedHosts { .. } | Self::NoteInterruption { .. } => 11,
+            Self::SetSettings { settings } if settings.named.contains_key(Settings::DIRECT) => 11,
             Self::NoteNeeds { .. } | Self::ShareDemand { .. } | Self::EraseUser { .. } => 10,
             Self::SetExternalMembers { .. } => 10,
             Self::WithFirstRequest { registration, request } => {

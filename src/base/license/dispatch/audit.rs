@@ -290,6 +290,8 @@ impl State {
             | Command::NoteReclaim { .. }
             | Command::NoteAdvice { .. }
             | Command::NoteNeeds { .. }
+            | Command::NoteUsedHosts { .. }
+            | Command::NoteInterruption { .. }
             | Command::EraseUser { is_continued: true, .. }
             | Command::SetOfflinePeriod { .. }
             | Command::FailRegistration { .. }

@@ -142,6 +142,10 @@ impl<'a> Apply<'a> {
             Command::ClearAlert { key } => self.clear_alert(key),
             Command::AcknowledgeAlert { key } => self.acknowledge_alert(key),
             Command::NoteGap { term, gap_ms } => self.note_gap(*term, *gap_ms),
+            Command::NoteInterruption { node_id, term, cause, gap_ms } => {
+                self.note_interruption(*node_id, *term, cause, *gap_ms)
+            }
+            Command::NoteUsedHosts { sightings } => self.note_used_hosts(sightings),
             Command::NoteEvent { event } => self.note_event(event),
             Command::NoteAccess { access } => check_access(access).map(|()| Outcome::Done),
             Command::CreateUser { user } => self.create_user(user),

@@ -42,6 +42,7 @@ impl Apply<'_> {
                 self.index_rules(pool);
             }
         }
+        self.note_product_hosts();
         // A new server starts with the newest version.
         if !self.state.members.is_empty() {
             let message =

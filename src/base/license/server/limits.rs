@@ -43,3 +43,7 @@ pub const RESTORED_LISTS: u64 = 1 << 20;
 pub const RESTORED_TERMS: u64 = 1 << 32;
 /// Restores after which products can register again. ID certificates are valid for a year.
 pub const MAX_RESTORES_KEPT: usize = 16;
+/// Changes of the hosts for products that are kept. A product that has been silent for longer counts as having the oldest.
+pub const MAX_HOST_PERIODS: usize = 64;
+/// The hosts that are kept for one instance: enough for a virtual IP and three nodes.
+pub const MAX_USED_HOSTS: usize = 4;

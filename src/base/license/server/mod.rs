@@ -2,17 +2,20 @@
 //! an outage could take them from products. [`Meta::expiry`] therefore stands still while the clock is in doubt, and
 //! nothing expires for a day after an outage. A restored server skips all numbers that the original may have used.
 
+mod addresses;
 mod apply;
 mod limits;
 mod records;
 mod settings;
 
+pub use addresses::{Affected, HostPeriod, Stranded, UsedHosts};
 pub use limits::{
     CLOCK_JUMP, LICENSES_EXPIRING_DAYS, LIVES, LONGEST_OUTAGE, MAX_ADDRESSES, MAX_LICENSES_EXPIRING_DAYS, MAX_MEMBERS,
     MAX_MESSAGE_OF_THE_DAY, MAX_NAMED_SETTINGS, MAX_PASSWORD_BYTES, MAX_RESTORE_MARK, MAX_RESTORES_KEPT,
     MAX_ROLE_CHANGES, MIN_PASSWORD_BYTES, RESTORE_MARK_SHIFT, RESTORED_IDS, RESTORED_LISTS, RESTORED_TERMS,
     RESUME_GRACE,
 };
+pub(crate) use limits::{MAX_HOST_PERIODS, MAX_USED_HOSTS};
 pub use records::{Marks, Member, Meta, Retirement, RoleChange};
 pub use settings::Settings;
 
@@ -36,7 +39,7 @@ impl State {
         self.members.row(&node_id)
     }
 
-    /// Changes of the active node, oldest first.
+    /// Changes of the active node and other interruptions of the service, oldest first.
     pub fn role_changes(&self) -> impl Iterator<Item = &RoleChange> + Send + '_ {
         self.role_changes.rows()
     }

@@ -63,6 +63,8 @@ impl Settings {
     pub const SECRET_CONTEXT: &str = "secret setting";
     /// The key of [`Self::names`] in [`Settings::named`].
     pub const NAMES: &str = "names";
+    /// This key in [`Settings::named`] marks a cluster that is deployed without a virtual IP or a name.
+    pub const DIRECT: &str = "direct";
     /// The key of [`Self::name_retention_days`] in [`Settings::named`].
     pub const NAME_RETENTION: &str = "name-retention-days";
 

@@ -27,7 +27,7 @@ use crate::products::{Instance, Readmitted, RevocationList, RevokedBlock, Udi};
 use crate::queue::{PastWait, SeparateWait, Waiter};
 use crate::seats::{SeatUse, Unreturned};
 use crate::secrets::Sealing;
-use crate::server::{Member, Meta, RoleChange, Settings};
+use crate::server::{HostPeriod, Member, Meta, RoleChange, Settings, UsedHosts};
 use crate::synchronization::{Conversion, SentAdvice};
 use crate::terms::License;
 use crate::tokens::Token;
@@ -251,6 +251,8 @@ records! {
     57 LastHold = maybe LastHold, last_hold;
     58 NameSweep = maybe NameSweep, name_sweep;
     59 CaLineage = maybe CaLineage, ca_lineage;
+    60 HostPeriod(since: Millis) = map HostPeriod, host_periods;
+    61 UsedHosts(instance: InstanceId) = map UsedHosts, used_hosts;
 }
 
 impl State {

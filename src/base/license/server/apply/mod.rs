@@ -1,5 +1,6 @@
 //! Commands about the server itself: identity, settings, members, roles.
 
+mod addresses;
 mod clock;
 mod restore;
 
@@ -52,6 +53,7 @@ impl Apply<'_> {
             self.note_first_root(&settings.vendor_root);
             self.edit_settings().clone_from(settings);
             self.follow_domains();
+            self.note_product_hosts();
             if lead != settings.licenses_expiring_days {
                 self.watch_terms_anew();
             }
@@ -66,18 +68,39 @@ impl Apply<'_> {
             self.state.meta.note_absence(self.before);
         }
         self.state.meta.resumed_at = self.now;
-        let change = RoleChange { at: self.now, term, node_id, cause: cause.to_owned(), planned, gap_ms };
-        self.state.role_changes.put(change, self.changes);
-        if self.state.role_changes.len() > MAX_ROLE_CHANGES {
-            self.state.role_changes.remove_first(self.changes);
-        }
+        self.add_to_history(RoleChange { at: self.now, term, node_id, cause: cause.to_owned(), planned, gap_ms });
         let name = self.state.member(node_id).map_or_else(|| format!("Node {node_id}"), |m| m.name.clone());
         self.event(Severity::Informational, None, "active-changed", format!("{name} is active: {cause}."));
         Ok(Outcome::Done)
     }
 
+    /// Unlike [`Self::resume`], this postpones no expiry: a pause for a nightly backup would do that for ever.
+    pub fn note_interruption(&mut self, node_id: u64, term: u64, cause: &str, gap_ms: u64) -> Done {
+        inputs::text("cause", cause, MAX_TEXT)?;
+        self.add_to_history(RoleChange {
+            at: self.now,
+            term,
+            node_id,
+            cause: cause.to_owned(),
+            planned: false,
+            gap_ms,
+        });
+        Ok(Outcome::Done)
+    }
+
+    fn add_to_history(&mut self, change: RoleChange) {
+        self.state.role_changes.put(change, self.changes);
+        if self.state.role_changes.len() > MAX_ROLE_CHANGES {
+            self.state.role_changes.remove_first(self.changes);
+        }
+    }
+
     pub fn note_gap(&mut self, term: u64, gap_ms: u64) -> Done {
-        let Some(change) = self.state.role_changes().find(|change| change.term == term).cloned() else {
+        let found = {
+            let mut of_term = self.state.role_changes.rows().filter(|change| change.term == term);
+            if self.state.has_interruptions() { of_term.next_back().cloned() } else { of_term.next().cloned() }
+        };
+        let Some(change) = found else {
             return Err(refuse(Reason::NotFound, format!("No node became active in term {term}.")));
         };
         self.state.role_changes.put(RoleChange { gap_ms, ..change }, self.changes);
@@ -125,6 +148,7 @@ impl Apply<'_> {
             self.event(Severity::Informational, None, "member-joined", message);
         }
         self.state.members.put(Member { joined, key_hash, ..member.clone() }, self.changes);
+        self.note_product_hosts();
         Ok(Outcome::Done)
     }
 
@@ -137,6 +161,7 @@ impl Apply<'_> {
             let message = format!("{} (node {node_id}) was retired.", member.name);
             let had_keys = !member.witness;
             self.event(Severity::Minor, None, "member-retired", message);
+            self.note_product_hosts();
             if had_keys {
                 self.want_new_keys()?;
             }
@@ -155,6 +180,10 @@ impl Apply<'_> {
         if !self.state.settings.vip.is_empty() {
             self.edit_settings().vip.clear();
         }
+        if self.state.settings.named.contains_key(Settings::DIRECT) {
+            self.edit_settings().named.remove(Settings::DIRECT);
+        }
+        self.note_product_hosts();
         self.begin_life();
         Ok(Outcome::Done)
     }

@@ -4,7 +4,7 @@ use crate::alerts::{AlertKey, AlertKind};
 use crate::basics::{Millis, Reason, refuse};
 use crate::history::Severity;
 use crate::server::{
-    LIVES, MAX_RESTORES_KEPT, Member, RESTORE_MARK_SHIFT, RESTORED_IDS, RESTORED_LISTS, RESTORED_TERMS,
+    LIVES, MAX_RESTORES_KEPT, Member, RESTORE_MARK_SHIFT, RESTORED_IDS, RESTORED_LISTS, RESTORED_TERMS, Settings,
 };
 use crate::state::{Apply, Changes, Done, Outcome, State};
 
@@ -47,6 +47,8 @@ impl Apply<'_> {
         }
         let message = format!("This server was restored from a backup, on {}; later changes are missing.", member.name);
         self.state.members.put(Member { joined: self.now, ..member }, self.changes);
+        self.edit_settings().named.remove(Settings::DIRECT);
+        self.note_product_hosts();
         self.end_sessions();
         self.forget_seats();
         self.audit("restore", &message);
@@ -84,7 +86,7 @@ mod tests {
     use crate::basics::InstanceId;
     use crate::command::{Command, Request, Stamp};
     use crate::secrets::Sealed;
-    use crate::server::{MAX_RESTORE_MARK, Settings};
+    use crate::server::MAX_RESTORE_MARK;
 
     #[test]
     fn a_restored_server_shares_no_number_with_the_original() {
