@@ -3,7 +3,7 @@
 
 use super::capacity::product_connections;
 use super::site::Site;
-use axum::Router;
+use axum::{Extension, Router};
 use config::{Config, Network};
 use ha::probing::ingress::Ingress;
 use net::{Limits, Port, serve_plain, serve_tls};
@@ -92,10 +92,12 @@ impl Ports {
 
     fn serve(&self, port: u16, listener: TcpListener, until: CancellationToken) {
         let ingress = self.ingress.clone();
+        let address = listener.local_addr().map_or(self.config.address, |address| address.ip());
         let listener = behind(self.config.proxy_from(), listener)
             .on_unlisted_proxy(move |source| ingress.note_unlisted_proxy(source));
         if port == self.product {
             let router = super::landing::with_redirect(self.product_router.clone(), self.gui, self.store.clone());
+            let router = router.layer(Extension(product::Listener::from(address)));
             let store = self.store.clone();
             let listener = listener.with_connection_limit(move || product_connections(store.state().instance_count()));
             tokio::spawn(serve_tls(listener, self.product_tls.clone(), router, Limits::default(), until));

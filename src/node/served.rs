@@ -2,20 +2,23 @@
 
 use connectors::kubernetes::Service;
 use ha::member::LocalMember;
-use ha::observation::facts::{active_name, look};
+use ha::observation::facts::{active_name, is_failing_over, look};
 use ha::probing::ingress::{CLUSTER_HEADER, Ingress, PAIR_HEADER, PROBE_AGENT, cluster_tag, pair_intent};
 use ha::twins::Twins;
 use http::header::{HOST, USER_AGENT};
 use http::{HeaderMap, HeaderName, HeaderValue, Uri};
 use license::Settings;
-use product::{Serving, ServingGuard};
+use product::{Endpoint, Serving, ServingGuard};
 use raft::{LeaseGuard, Replica};
 use std::net::IpAddr;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 use vip::Guard;
+
+/// How often a request that waits for a failover looks for what changes no role, such as a leader that is heard again.
+const LOOK: Duration = Duration::from_millis(50);
 
 #[derive(Clone)]
 pub struct Served {
@@ -23,6 +26,7 @@ pub struct Served {
     replica: Arc<Replica>,
     ingress: Arc<Ingress>,
     twins: Arc<Twins>,
+    endpoint: Endpoint,
     /// False until a new life of this server has started; see [`ha::epoch::conclude`].
     pub ready: Arc<AtomicBool>,
 }
@@ -34,6 +38,7 @@ impl Served {
             replica: member.replica.clone(),
             ingress: member.ingress.clone(),
             twins: member.twins.clone(),
+            endpoint: Endpoint::new(member.config.public_address(), member.config.https.product.port()),
             ready: Arc::default(),
         }
     }
@@ -89,6 +94,30 @@ impl ServingGuard for Served {
             response.insert(PAIR_HEADER, HeaderValue::from_static(intent));
         }
         response
+    }
+
+    fn endpoint(&self) -> Option<Endpoint> {
+        Some(self.endpoint.clone())
+    }
+
+    fn replaced_by(&self) -> Option<Vec<String>> {
+        let has_names = !self.replica.ledger().state().settings().names().is_empty();
+        if has_names { None } else { self.twins.preferred_places() }
+    }
+
+    fn failover(&self) -> Option<Pin<Box<dyn Future<Output = ()> + Send + '_>>> {
+        let is_under_way = || !self.now() && !self.twins.yields() && is_failing_over(&self.replica);
+        if !is_under_way() {
+            return None;
+        }
+        let mut roles = self.replica.roles();
+        Some(Box::pin(async move {
+            while is_under_way() {
+                if let Ok(Err(_ended)) = tokio::time::timeout(LOOK, roles.changed()).await {
+                    return;
+                }
+            }
+        }))
     }
 
     fn has_quorum(&self) -> bool {

@@ -33,6 +33,9 @@ pub struct Problem {
     /// How long to wait before the next attempt. `Retry-After` has the same time in whole seconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retry_after_ms: Option<u64>,
+    /// Where a product may find a node that serves, each as `HOST` or `HOST:PORT`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    addresses: Vec<String>,
     /// For forms, as in [`AdminError::field`].
     #[serde(skip)]
     pub field: &'static str,
@@ -43,7 +46,17 @@ impl Problem {
         let (code, status, title) = kind.into();
         let (uri, detail) = (format!("urn:licraft:problem:{code}").into(), detail.into());
         let (code, title) = (code.into(), title.into());
-        Self { uri, code, title, status, detail, hint: "".into(), retry_after_ms: None, field: "" }
+        Self {
+            uri,
+            code,
+            title,
+            status,
+            detail,
+            hint: "".into(),
+            retry_after_ms: None,
+            addresses: Vec::new(),
+            field: "",
+        }
     }
 
     /// The request cannot be read, or has a value that is not allowed.
@@ -98,6 +111,11 @@ impl Problem {
     #[must_use]
     pub fn hint(self, hint: &str) -> Self {
         Self { hint: hint.into(), ..self }
+    }
+
+    #[must_use]
+    pub fn with_addresses(self, addresses: Vec<String>) -> Self {
+        Self { addresses, ..self }
     }
 
     #[must_use]

@@ -3,7 +3,7 @@
 use super::{CERTIFICATE_DAYS, issue, own_hosts};
 use config::Config;
 use ha::identity::NodeIdentity;
-use ha::observation::facts::is_deployed;
+use ha::observation::facts::has_shared_address;
 use license::{CurrentCertificate, Millis, ServerCertificate, State};
 use pki::ca::{self, Authority};
 use pki::tls::Identity as TlsIdentity;
@@ -100,7 +100,7 @@ impl ClusterTrust<'_> {
 /// The names without which a certificate from central is useless.
 fn needed_names(config: &Config, state: &State) -> Vec<String> {
     let settings = state.settings();
-    let mut names = if is_deployed(settings) { settings.shared_hosts() } else { vec![config.public_address()] };
+    let mut names = if has_shared_address(settings) { settings.shared_hosts() } else { vec![config.public_address()] };
     let waits_for_central = !state.has_cluster_trust() && !state.server_certificate().is_last();
     if !waits_for_central && !settings.host_common_name.is_empty() {
         names.push(settings.host_common_name.clone());

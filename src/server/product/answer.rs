@@ -3,12 +3,12 @@
 use super::Code;
 use super::keyring::AccountSigner;
 use super::service::internal;
-use agent::TlsCaUpdate;
 use agent::message::{
     Answer, AnswerBody, AuthorizationStatus, AuthorizedAnswer, ComplianceStatus, LicenseAnswer, PARTS, PROOF,
     RefusedAnswer, RefusedLicense, RequestPayload,
 };
 use agent::renewal::SeatKey;
+use agent::{Directory, TlsCaUpdate};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as B64;
 use license::{Authorization, Denial, Digest32, License, Millis, Outcome, Reason, Refusal, State};
@@ -60,14 +60,18 @@ pub(super) struct Attributed<'a> {
     ignored: Vec<String>,
     pub wants_proofs: bool,
     tls_ca: Option<TlsCaUpdate>,
+    directory: Directory,
 }
 
-/// The payload of a response from a server that has rotated its keys.
+/// The payload of a response, with the fields that the released [`Answer`] cannot get.
 #[derive(Serialize)]
-struct WithTlsCa<'a> {
+struct Extended<'a> {
     #[serde(flatten)]
     answer: &'a Answer<'a>,
-    tls_ca: &'a TlsCaUpdate,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    tls_ca: &'a Option<TlsCaUpdate>,
+    #[serde(flatten)]
+    directory: &'a Directory,
 }
 
 impl<'a> Attributed<'a> {
@@ -82,6 +86,7 @@ impl<'a> Attributed<'a> {
             ignored: payload.map(|payload| payload.ignored.clone()).unwrap_or_default(),
             wants_proofs: payload.is_some_and(|payload| payload.can.iter().any(|name| name == PROOF)),
             tls_ca: None,
+            directory: Directory::default(),
         }
     }
 
@@ -91,6 +96,10 @@ impl<'a> Attributed<'a> {
         let retired = former.iter().filter(|ca| ca.is_retired(self.now)).map(|ca| ca.certificate.as_slice());
         let tls_ca = Some(TlsCaUpdate::new(&current.certificate, retired));
         Self { tls_ca, ..self }
+    }
+
+    pub(super) fn with_directory(self, directory: Directory) -> Self {
+        Self { directory, ..self }
     }
 
     pub(super) fn answer(&self, body: AnswerBody<'_>) -> Result<Signed, Problem> {
@@ -112,11 +121,8 @@ impl<'a> Attributed<'a> {
         let answer = Answer { can, ignored, ..Answer::new(&self.request, self.now.0, body) };
         // Enough for most answers.
         let mut payload = Vec::with_capacity(1024);
-        let written = match &self.tls_ca {
-            Some(tls_ca) => serde_json::to_writer(&mut payload, &WithTlsCa { answer: &answer, tls_ca }),
-            None => serde_json::to_writer(&mut payload, &answer),
-        };
-        written.map_err(internal)?;
+        let extended = Extended { answer: &answer, tls_ca: &self.tls_ca, directory: &self.directory };
+        serde_json::to_writer(&mut payload, &extended).map_err(internal)?;
         Ok(Signed { status, body: self.signer.sign(&payload, known_signer).map_err(internal)? })
     }
 

@@ -4,6 +4,7 @@ use axum::http::{HeaderMap, Uri};
 use ledger::Ledger;
 use machine::Clock;
 use pki::seal::Sealer;
+use std::pin::Pin;
 use std::sync::Arc;
 use telemetry::Metrics;
 
@@ -19,6 +20,21 @@ pub enum Serving {
     Unavailable { why: String },
 }
 
+/// The public address and the product port of a node.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Endpoint {
+    pub host: String,
+    pub port: u16,
+}
+
+impl Endpoint {
+    #[must_use]
+    pub const fn new(host: String, port: u16) -> Self {
+        Self { host, port }
+    }
+}
+
 /// Returns [`Serving`] from memory. Each request calls it once.
 pub trait ServingGuard: Send + Sync + 'static {
     fn serving(&self) -> Serving;
@@ -27,6 +43,21 @@ pub trait ServingGuard: Send + Sync + 'static {
     /// disk of its only peer hangs. It then still renews seats, but grants nothing.
     fn has_quorum(&self) -> bool {
         true
+    }
+
+    /// Where products find this node. Without it, responses name no addresses.
+    fn endpoint(&self) -> Option<Endpoint> {
+        None
+    }
+
+    /// The addresses of another copy of this server, while this node leaves the products to it.
+    fn replaced_by(&self) -> Option<Vec<String>> {
+        None
+    }
+
+    /// Resolves when the present change of the active node is over. `None` if there is none.
+    fn failover(&self) -> Option<Pin<Box<dyn Future<Output = ()> + Send + '_>>> {
+        None
     }
 
     /// Sees each request for `/readyz`, and returns headers for a successful response.

@@ -1,5 +1,6 @@
 //! Requests of products without a network. An administrator brings them as files, and takes the answers back.
 
+use super::addresses::Arrival;
 use super::answer::{Attributed, Signed};
 use super::context::{ProductContext, Serving, ServingGuard};
 use super::devices::respell_report;
@@ -91,7 +92,7 @@ impl Files {
     /// # Errors
     /// When a product would receive an error without a signature.
     pub async fn answer(&self, file: &[u8]) -> Result<AnswerFile, Problem> {
-        AnswerFile::of(self.0.answer(file, Ipv4Addr::LOCALHOST.into(), None).await?)
+        AnswerFile::of(self.0.answer(file, Ipv4Addr::LOCALHOST.into(), Arrival::default(), None).await?)
     }
 
     /// Answers the last report of a product again, with what central has acknowledged since.

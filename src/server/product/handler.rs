@@ -1,6 +1,7 @@
 //! The HTTP handlers of the product port: the two paths for requests, the health checks, and
 //! errors that name the right URL.
 
+use super::addresses::Arrival;
 use super::answer::Signed;
 use super::context::ProductContext;
 use super::service::Service;
@@ -15,7 +16,7 @@ use bytes::Bytes;
 use http::header::{ALLOW, CONTENT_TYPE, HOST};
 use http::{HeaderValue, Method, Request, StatusCode};
 use http_body_util::{BodyExt, LengthLimitError, Limited};
-use net::{Peer, Problem, recognise, waiting};
+use net::{Peer, Problem, ProblemType, recognise, waiting};
 use prometheus_client::metrics::counter::Counter;
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
@@ -54,7 +55,8 @@ pub fn routers(context: ProductContext) -> Routers {
     let counter = |answer: &str| context.metrics.answers.get_or_create(&AnswerLabels { answer: answer.into() }).clone();
     let (granted, refused, error) = (counter("granted"), counter("refused"), counter("error"));
     let metrics = context.metrics.clone();
-    let app = Arc::new(App { service: Service::new(context), granted, refused, error });
+    let service = Service { endpoint: context.serving.endpoint(), ..Service::new(context) };
+    let app = Arc::new(App { service, granted, refused, error });
     let leases = app.service.leases.clone();
     let mut router = Router::new();
     for path in PATHS {
@@ -86,7 +88,10 @@ async fn products(State(app): State<Arc<App>>, request: Request<Body>) -> Respon
         let answer = match read_body(body).await {
             Ok(body) => {
                 let _waiting = waiting(&parts.extensions);
-                app.service.answer(&body, source, parts.extensions.get()).await
+                let authority = parts.headers.get(HOST).and_then(|host| host.to_str().ok());
+                let authority = authority.or_else(|| Some(parts.uri.authority()?.as_str())).unwrap_or_default();
+                let arrival = Arrival { authority, listener: parts.extensions.get().copied() };
+                app.service.answer(&body, source, arrival, parts.extensions.get()).await
             }
             Err(problem) => Err(problem),
         };
@@ -106,7 +111,8 @@ async fn products(State(app): State<Arc<App>>, request: Request<Body>) -> Respon
         }
         Err(problem) => {
             app.error.inc();
-            problem.into_response()
+            let is_elsewhere = problem.code == ProblemType::from(Code::Standby).0;
+            if is_elsewhere { problem.with_addresses(app.service.hints()) } else { problem }.into_response()
         }
     }
 }

@@ -6,6 +6,7 @@ use super::context::{ProductContext, Serving};
 use super::copies::Copies;
 use super::idle::IdleReports;
 use super::queue::{Pace, Ranks};
+use super::stranded::Sightings;
 use license::{Command, InstanceId, LEASES_PER_COMMAND, Millis, Seat, Silent, State, UPKEEP};
 use net::Problem;
 use parking_lot::Mutex;
@@ -34,6 +35,7 @@ pub struct Leases {
     pub(super) ranks: Ranks,
     pub(super) copies: Copies,
     pub(super) idle: IdleReports,
+    pub(super) sightings: Sightings,
 }
 
 struct Holder {
@@ -61,6 +63,7 @@ impl Leases {
             ranks: Ranks::default(),
             copies: Copies::default(),
             idle: IdleReports::default(),
+            sightings: Sightings::default(),
         }
     }
 
@@ -93,9 +96,10 @@ impl Leases {
         self.holders.lock().entry(id).or_insert_with(Holder::new).pace.pause_ms(rank, longest)
     }
 
-    /// Frees the seats of silent holders, and chooses idle ones, while this node is active. Never returns.
+    /// Frees the seats of silent holders, chooses idle ones and counts stranded products, while this node is active.
+    /// Never returns.
     pub async fn watch(self: Arc<Self>) {
-        tokio::join!(self.watch_silence(), self.idle.watch(&self.context));
+        tokio::join!(self.watch_silence(), self.idle.watch(&self.context), self.sightings.watch(&self.context));
     }
 
     async fn watch_silence(&self) {

@@ -5,6 +5,7 @@
 //! renewed without a command, after a quorum has confirmed that this node leads. A job beyond the limit of its token is
 //! refused in the same way.
 
+mod addresses;
 mod answer;
 mod binding;
 mod code;
@@ -26,9 +27,11 @@ mod rejections;
 mod reports;
 mod request;
 mod service;
+mod stranded;
 
+pub use addresses::Listener;
 pub use code::Code;
-pub use context::{ProductContext, Serving, ServingGuard};
+pub use context::{Endpoint, ProductContext, Serving, ServingGuard};
 pub use crl::crl_path;
 pub use files::{AnswerFile, Files};
 pub use handler::{Routers, out_of_service, router, routers};

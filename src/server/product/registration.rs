@@ -1,11 +1,12 @@
 //! The requests without an instance ID: the time, and a registration with a token or with an ID certificate.
 
+use super::addresses::Arrival;
 use super::answer::{Attributed, Signed};
 use super::crl::crl_url;
 use super::devices::respell_registration;
 use super::keyring::signing_account;
 use super::request::{self, Envelope};
-use super::service::{Service, account_of, internal, names, too_many};
+use super::service::{Service, account_of, internal, learns_addresses, names, too_many};
 use super::{Code, binding, token_hash};
 use agent::message::{AnswerBody, RegisteredAnswer, RequestPayload, RequestType};
 use base64::Engine;
@@ -24,7 +25,12 @@ pub(super) const MAX_REGISTRATIONS_AT_ONCE: usize = 64;
 const REGISTRATION_RETRY_MS: u64 = 2_000;
 
 impl Service {
-    pub(super) async fn unnumbered(&self, envelope: &Envelope, source: IpAddr) -> Result<Signed, Problem> {
+    pub(super) async fn unnumbered(
+        &self,
+        envelope: &Envelope,
+        source: IpAddr,
+        arrival: Arrival<'_>,
+    ) -> Result<Signed, Problem> {
         // Read the payload before the signature is checked: only a request with a known token may cause this work.
         let bytes = envelope
             .jws
@@ -49,6 +55,7 @@ impl Service {
         if let Err(problem) = self.check_clock(&payload) {
             return ask.refuse_problem(&problem);
         }
+        let learns = learns_addresses(&payload);
         let lasting = self.context.ledger.state().token_by_hash(&token_hash).is_some_and(|token| !token.ephemeral);
         if lasting && payload.ephemeral == Some(true) {
             let detail = "this token is not for jobs; create one with `licraft token create --ephemeral`";
@@ -72,6 +79,11 @@ impl Service {
         let (request, circumstances) = first_request.unzip();
         let outcome = self.register(&token_hash, command, request).await?;
         self.note_rejection(&outcome, &token_hash, &product, source).await;
+        match &outcome {
+            Outcome::Registered(registered) => self.note_arrival(registered.instance, learns, arrival),
+            Outcome::Authorized(authorization) => self.note_arrival(authorization.instance, learns, arrival),
+            _ => {}
+        }
         match (outcome, circumstances) {
             (Outcome::Authorized(authorization), Some(circumstances)) => {
                 self.registered_and_authorized(ask, authorization, circumstances, &envelope.key).await

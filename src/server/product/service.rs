@@ -1,7 +1,8 @@
 //! Carries out the requests of products: checks them, commits one command, and signs the answer.
 
+use super::addresses::Arrival;
 use super::answer::{Attributed, Signed, authorized};
-use super::context::{ProductContext, Serving};
+use super::context::{Endpoint, ProductContext, Serving};
 use super::copies::{Asker, refusing, withhold};
 use super::crl::{RevocationLists, crl_url};
 use super::devices::respell_sender;
@@ -10,9 +11,12 @@ use super::keyring::{AccountSigner, Keyring};
 use super::registration::MAX_REGISTRATIONS_AT_ONCE;
 use super::request::{self, Asked, Envelope, Numbered};
 use super::{Code, ID_CERTIFICATE_DAYS, Leases, MAX_CLOCK_SKEW_MS};
-use agent::message::{AnswerBody, DeregisteredAnswer, IdRenewedAnswer, PROTOCOL, RequestPayload, RequestType};
+use agent::Directory;
+use agent::message::{
+    ADDRESSES, AnswerBody, DeregisteredAnswer, IdRenewedAnswer, PROTOCOL, RequestPayload, RequestType,
+};
 use agent::pools::POOL_QUERY_TYP;
-use agent::renewal::{RENEWAL_ALG, RENEWAL_TYP, Renewal};
+use agent::renewal::{RENEWAL_ALG, RENEWAL_TYP, Renewal, wants_addresses};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use ledger::ProposeError;
@@ -28,6 +32,11 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::sync::Semaphore;
 
+/// How long a request waits at a standby for the end of a failover. Agents wait 2 s for a response.
+const FAILOVER_HOLD: Duration = Duration::from_millis(1_200);
+/// The pause before a product asks a standby again, in milliseconds. Agents double it themselves.
+const STANDBY_RETRY_MS: u64 = 50;
+
 /// Handles the protocol with a ledger.
 pub(super) struct Service {
     pub(super) context: ProductContext,
@@ -40,6 +49,8 @@ pub(super) struct Service {
     pub(super) lists: RevocationLists,
     /// The request is a file from an administrator.
     pub(super) upload: Option<Upload>,
+    /// `None` for files, whose responses name no addresses.
+    pub(super) endpoint: Option<Endpoint>,
 }
 
 /// What the response to a request for licenses needs to know from before the commit.
@@ -65,6 +76,7 @@ impl Service {
             registrations,
             lists: RevocationLists::default(),
             upload: None,
+            endpoint: None,
         }
     }
 
@@ -74,26 +86,40 @@ impl Service {
         &self,
         body: &[u8],
         source: IpAddr,
+        arrival: Arrival<'_>,
         closing: Option<&Closing>,
     ) -> Result<Signed, Problem> {
-        self.check_serving()?;
+        if self.check_serving().is_err() {
+            self.outwait_failover(closing).await;
+            self.check_serving()?;
+        }
         let (jws, header) = request::jws(body).map_err(|p| self.charge(source, p))?;
         if header.typ.as_deref() == Some(RENEWAL_TYP) {
-            return self.renew_seats(&jws, &header, source, closing).await;
+            return self.renew_seats(&jws, &header, source, arrival, closing).await;
         }
         if header.typ.as_deref() == Some(POOL_QUERY_TYP) && self.upload.is_none() {
             return self.pools(&Envelope::of_any_type(jws, header).map_err(|p| self.charge(source, p))?, source);
         }
         let envelope = Envelope::read(jws, header).map_err(|p| self.charge(source, p))?;
         match envelope.header.kid.as_deref() {
-            None => self.unnumbered(&envelope, source).await,
+            None => self.unnumbered(&envelope, source, arrival).await,
             Some(kid) => {
                 let id = kid.parse().map(InstanceId).map_err(|_| {
                     let detail = "the header's kid must be the instance id from the registration answer";
                     self.charge(source, Problem::new(Code::MalformedRequest, detail))
                 })?;
-                self.numbered(&envelope, id, source).await
+                self.numbered(&envelope, id, source, arrival).await
             }
+        }
+    }
+
+    /// This node may be the next active one. The product then has its response at once, and need not poll.
+    async fn outwait_failover(&self, closing: Option<&Closing>) {
+        let Some(failover) = self.context.serving.failover() else { return };
+        tokio::select! {
+            () = failover => {}
+            () = Closing::of(closing) => {}
+            () = tokio::time::sleep(FAILOVER_HOLD) => {}
         }
     }
 
@@ -103,6 +129,7 @@ impl Service {
         jws: &Jws,
         header: &Header,
         source: IpAddr,
+        arrival: Arrival<'_>,
         closing: Option<&Closing>,
     ) -> Result<Signed, Problem> {
         let refused = || {
@@ -145,7 +172,10 @@ impl Service {
         }
         let reclaim = self.reclaim(id, number, idle).await;
         let waiting = if wait { self.wait(id, closing).await } else { None };
-        Ok(Signed { status: 200, body: key.answer_reclaiming(&id.to_string(), &payload, waiting, &reclaim) })
+        let learns = wants_addresses(&payload);
+        self.note_arrival(id, learns, arrival);
+        let directory = if learns { self.directory(&self.context.ledger.state()) } else { Directory::default() };
+        Ok(Signed { status: 200, body: key.respond(&id.to_string(), &payload, waiting, &reclaim, &directory) })
     }
 
     pub(super) fn check_serving(&self) -> Result<(), Problem> {
@@ -166,7 +196,7 @@ impl Service {
         let vip = settings.vip.first().map(|vip| format!("the virtual IP {vip}"));
         let place = vip.or_else(|| settings.names().into_iter().next()).unwrap_or_else(|| "the active node".into());
         let detail = format!("this node is Standby{active}; send requests to {place}");
-        Problem::new(Code::Standby, detail).retry_after(500)
+        Problem::new(Code::Standby, detail).retry_after(STANDBY_RETRY_MS)
     }
 
     /// Counts a failed or unknown attempt of its source. After too many, the answer is 429.
@@ -177,7 +207,13 @@ impl Service {
         }
     }
 
-    async fn numbered(&self, envelope: &Envelope, id: InstanceId, source: IpAddr) -> Result<Signed, Problem> {
+    async fn numbered(
+        &self,
+        envelope: &Envelope,
+        id: InstanceId,
+        source: IpAddr,
+        arrival: Arrival<'_>,
+    ) -> Result<Signed, Problem> {
         let state = self.context.ledger.state();
         let Some(instance) = state.instance(id) else { return self.unknown_instance(envelope, id, source).await };
         if !equal_secrets(&envelope.key.hash(), &instance.certificate.key_hash) {
@@ -200,6 +236,7 @@ impl Service {
             Ok(payload) => payload,
             Err(problem) => return Attributed::new(&signer, &bytes, None, self.now()).refuse_problem(&problem),
         };
+        self.note_arrival(id, learns_addresses(&payload), arrival);
         let needs_address = has_moved || (records_denials && payload.kind == RequestType::Authorize);
         let address = if needs_address { address } else { None };
         let extensions = request::extensions(&mut payload, &bytes, has_backfill);
@@ -397,7 +434,10 @@ impl Service {
         bytes: &[u8],
         payload: &RequestPayload,
     ) -> Attributed<'a> {
-        Attributed::new(signer, bytes, Some(payload), self.now()).with_tls_ca(&self.context.ledger.state())
+        let state = self.context.ledger.state();
+        Attributed::new(signer, bytes, Some(payload), self.now())
+            .with_tls_ca(&state)
+            .with_directory(self.directory(&state))
     }
 
     /// The time for answers and certificates. The state time may be slightly ahead of this clock, or far behind it
@@ -455,6 +495,10 @@ impl Service {
             }
         }
     }
+}
+
+pub(super) fn learns_addresses(payload: &RequestPayload) -> bool {
+    payload.can.iter().any(|part| part == ADDRESSES)
 }
 
 /// Adds what [`Command::Numbered`] has no field for.

@@ -160,7 +160,10 @@ fn standby(state: &license::State) -> Problem {
     let detail = match state.settings().shared_hosts().first() {
         Some(name) if state.settings().vip.is_empty() => format!("this node is Standby; call {name}"),
         Some(vip) => format!("this node is Standby; call the virtual IP {vip}"),
-        None => "this node is Standby; call the active node".into(),
+        None => match state.role_changes().last().and_then(|change| state.member(change.node_id)) {
+            Some(last) => format!("this node is Standby; call the active node, which was last {}", last.public_address),
+            None => "this node is Standby; call the active node".into(),
+        },
     };
     Problem::new(("standby", 503, "Another node serves"), detail)
 }
