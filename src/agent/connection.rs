@@ -32,6 +32,15 @@ impl ConnectionString {
     }
 }
 
+/// Whether `text` can be `HOST` or `HOST:PORT`.
+pub(super) fn is_address(text: &str) -> bool {
+    !text.is_empty() && text.chars().all(|c| c.is_ascii_alphanumeric() || "-._:[]".contains(c))
+}
+
+pub(super) fn url_of(address: &str) -> String {
+    format!("https://{address}{}", PATHS[0])
+}
+
 impl FromStr for ConnectionString {
     type Err = AgentError;
 
@@ -53,15 +62,13 @@ impl FromStr for ConnectionString {
         let (token, rest) =
             rest.split_once('@').filter(|(token, _)| !token.is_empty()).ok_or_else(|| invalid("it has no token"))?;
         let (hosts, ca) = rest.split_once('/').unwrap_or((rest, ""));
-        let is_host =
-            |host: &str| !host.is_empty() && host.chars().all(|c| c.is_ascii_alphanumeric() || "-._:[]".contains(c));
-        if !hosts.split(',').all(is_host) {
+        if !hosts.split(',').all(is_address) {
             return Err(invalid("its host is missing or malformed"));
         }
         let fingerprints = input::typed::fingerprints(ca).filter(|all| !all.is_empty());
         let fingerprints = fingerprints.ok_or_else(|| invalid("the fingerprint of its CA is missing or incomplete"))?;
         let pins: Vec<_> = fingerprints.iter().map(|one| format!("{SHA256}{}", hex::encode(one))).collect();
-        let urls = hosts.split(',').map(|host| format!("https://{host}{}", PATHS[0])).collect();
+        let urls = hosts.split(',').map(url_of).collect();
         Ok(Self { urls, ca: pins.join(","), token: token.into(), ephemeral })
     }
 }

@@ -1,17 +1,32 @@
 //! A round of attempts: it ends with a trusted answer, or when the time is up. Each attempt has a new signature.
 
 use crate::idle::Reclaim;
-use crate::message::{AnswerBody, RefusedAnswer};
+use crate::message::{AnswerBody, RefusedAnswer, SignedAnswer};
 use crate::record::{Pending, Wanted};
-use crate::{AgentError, Call, Core, Failure, Next, Now, Request, Retry};
+use crate::{AgentError, Call, Core, Directory, Failure, Next, Now, Request, Retry};
 
-/// The pause between attempts doubles from the first value to the last.
+/// The pause between two passes through the addresses doubles from the first value to the last.
 const FIRST_PAUSE: u64 = 100;
 const LAST_PAUSE: u64 = 10_000;
 /// A round ends with the limit of a wait, but it outlasts a failover.
 const SHORTEST_WAIT: u64 = 5_000;
+/// The takeover of a pair, which is the slowest failover with the default timing, ends within this time.
+const FAILOVER: u64 = 8_000;
 /// The timeout of one attempt.
 pub(super) const ATTEMPT: u64 = 10_000;
+
+const OLD_DATA: &str = "it has older data than another node of this server";
+
+/// Why an attempt has failed. This decides where and when the next one goes.
+#[derive(Clone, Copy)]
+enum Setback {
+    /// No node serves at this address, but one may at the next.
+    NotHere,
+    /// The active node has failed. Another address may lead to the same node, so it must wait too.
+    ServerError,
+    /// The active node asks for patience.
+    Busy,
+}
 
 /// Which request a round sends. The record has its content.
 #[derive(Clone, PartialEq, Eq)]
@@ -46,6 +61,12 @@ pub(super) struct Round {
     next_key_signs: bool,
     /// How many addresses in a row do not fit the settings.
     mismatches: usize,
+    /// The uptime at which the last pause has ended.
+    pass_began: u64,
+    /// A server has asked for a pause until this uptime.
+    quiet_until: u64,
+    /// The last failure of each URL.
+    reasons: Vec<(String, String)>,
 }
 
 impl Round {
@@ -66,12 +87,25 @@ impl Round {
             corrected: false,
             next_key_signs: false,
             mismatches: 0,
+            pass_began: core.now.uptime,
+            quiet_until: 0,
+            reasons: Vec::new(),
         })
     }
 
     pub(super) fn then(mut self: Box<Self>, call: Call, wait_ms: Option<u64>) -> Box<Self> {
         self.then = Some((call, wait_ms));
         self
+    }
+
+    fn note_failure(&mut self, url: &str, why: String) {
+        self.reasons.retain(|(failed, _)| failed != url);
+        self.reasons.push((url.to_owned(), why));
+        self.attempts += 1;
+    }
+
+    fn failures(&self) -> String {
+        Vec::from_iter(self.reasons.iter().map(|(url, why)| format!("{url}: {why}"))).join("; ")
     }
 
     /// Goes on at once with another request.
@@ -84,10 +118,6 @@ impl Round {
 }
 
 impl Core {
-    fn url(&self) -> &str {
-        self.address.checked_rem(self.record.urls.len()).map_or("", |index| &self.record.urls[index])
-    }
-
     pub(super) fn attempt(&mut self, round: &mut Round) -> Result<Request, AgentError> {
         let idle = self.idle_seats();
         let (body, request) = match (&round.job, &mut self.renewals) {
@@ -111,40 +141,27 @@ impl Core {
 
     pub(super) fn answered(&mut self, mut round: Box<Round>, status: u16, body: &[u8]) -> Result<Next, AgentError> {
         if round.job == Job::RenewSeats {
-            return match &self.renewals {
-                Some((key, _)) if key.confirms(body, &round.request) => {
-                    let reclaimed = match key.reclaimed(body) {
-                        Ok(reclaimed) => reclaimed,
-                        Err(error) => return self.again(round, format!("the renewal is malformed: {error}"), 0),
-                    };
-                    self.reclaims = reclaimed.into_iter().map(|seats| Reclaim::new(seats, round.sent)).collect();
-                    self.record.lease_start = Some(round.sent);
-                    let waiting = self.record.queue.map(|_| key.waiting(body));
-                    self.succeeded();
-                    match waiting {
-                        Some(Some(waiting)) => self.waits(waiting),
-                        Some(None) => return Ok(round.with(self.renew()?)),
-                        None => {}
-                    }
-                    Ok(Next::OK)
-                }
-                _ if status < 500 => Ok(round.with(self.renew()?)),
-                _ => self.again(round, format!("HTTP {status}"), 0),
-            };
+            return self.renewed(round, status, body);
         }
-        let Ok(signed) = serde_json::from_slice(body) else {
+        let Ok(signed) = serde_json::from_slice::<SignedAnswer>(body) else {
             return match serde_json::from_slice(body) {
-                Ok(problem) => self.unsigned(round, problem),
-                Err(_) => self.again(round, format!("HTTP {status} from something that is not a license server"), 0),
+                Ok(problem) => self.unsigned(round, problem, body),
+                Err(_) => self.elsewhere(round, format!("HTTP {status} from something that is not a license server")),
             };
         };
+        // Before the verification, which stores the chain and the TLS CA of the response.
+        let directory = Directory::read(&signed.jws.payload_unverified().unwrap_or_default());
+        if self.passes_over(&directory) {
+            return self.elsewhere(round, OLD_DATA.into());
+        }
         let newcomer = self.token(&round.job).is_some();
         let verified = match self.verify(signed, &round.request, newcomer) {
             Ok(verified) => verified,
             Err(AgentError::Mismatch(why)) => return self.failed(round, Failure::Mismatch, why),
             // A forged answer must not stop the attempts: the true answer may still arrive.
-            Err(error) => return self.again(round, error.to_string(), 0),
+            Err(error) => return self.elsewhere(round, error.to_string()),
         };
+        self.learn_addresses(&directory);
         self.record.time.learn(verified.answer.time, self.now);
         self.record.silent_since = None;
         let skew = matches!(&verified.answer.body, AnswerBody::Refused(refused) if refused.code == "clock-skew");
@@ -153,7 +170,7 @@ impl Core {
             return Ok(Next::Attempt(round));
         }
         if skew {
-            return self.again(round, "the clock keeps changing".into(), 0);
+            return self.again(round, "the clock keeps changing".into(), Setback::ServerError);
         }
         let (is_registration, request, sent) = (round.job == Job::Register, round.request, round.sent);
         self.has_sent_first_request &= !is_registration;
@@ -164,10 +181,64 @@ impl Core {
         Ok(next)
     }
 
+    /// Takes the response to a renewal of seats.
+    fn renewed(&mut self, round: Box<Round>, status: u16, body: &[u8]) -> Result<Next, AgentError> {
+        let key = self.renewals.as_ref().map(|(key, _)| key.clone());
+        let Some(key) = key.filter(|key| key.confirms(body, &round.request)) else {
+            return match serde_json::from_slice(body) {
+                _ if status < 500 => Ok(round.with(self.renew()?)),
+                Ok(problem) => self.try_later(round, &problem, body),
+                Err(_) => self.elsewhere(round, format!("HTTP {status}")),
+            };
+        };
+        let directory = key.directory(body);
+        if self.passes_over(&directory) {
+            return self.elsewhere(round, OLD_DATA.into());
+        }
+        let reclaimed = match key.reclaimed(body) {
+            Ok(reclaimed) => reclaimed,
+            Err(error) => return self.elsewhere(round, format!("the renewal is malformed: {error}")),
+        };
+        self.learn_addresses(&directory);
+        self.reclaims = reclaimed.into_iter().map(|seats| Reclaim::new(seats, round.sent)).collect();
+        self.record.lease_start = Some(round.sent);
+        let waiting = self.record.queue.map(|_| key.waiting(body));
+        self.succeeded();
+        match waiting {
+            Some(Some(waiting)) => self.waits(waiting),
+            Some(None) => return Ok(round.with(self.renew()?)),
+            None => {}
+        }
+        Ok(Next::OK)
+    }
+
+    /// Takes an unsigned error that passes.
+    fn try_later(
+        &mut self,
+        mut round: Box<Round>,
+        problem: &RefusedAnswer<'_>,
+        body: &[u8],
+    ) -> Result<Next, AgentError> {
+        let quiet_until = self.now.uptime.saturating_add(problem.retry_after_ms.unwrap_or_default());
+        round.quiet_until = round.quiet_until.max(quiet_until);
+        self.take_hints(body);
+        let setback = match &*problem.code {
+            "standby" | "unavailable" => Setback::NotHere,
+            _ if problem.status == 429 => Setback::Busy,
+            _ => Setback::ServerError,
+        };
+        self.again(round, problem.to_string(), setback)
+    }
+
     /// An unsigned error is only a hint. It costs no license.
-    fn unsigned(&mut self, mut round: Box<Round>, problem: RefusedAnswer<'static>) -> Result<Next, AgentError> {
+    fn unsigned(
+        &mut self,
+        mut round: Box<Round>,
+        problem: RefusedAnswer<'static>,
+        body: &[u8],
+    ) -> Result<Next, AgentError> {
         if problem.status == 429 || problem.status >= 500 {
-            return self.again(round, problem.to_string(), problem.retry_after_ms.unwrap_or_default());
+            return self.try_later(round, &problem, body);
         }
         let changes_key =
             matches!(self.record.pending, Some(Pending { wanted: Wanted::RenewId { new_key: true }, .. }));
@@ -187,7 +258,7 @@ impl Core {
             ("instance-unknown", Job::ComeBack) => self.record.forget_registration(),
             _ => {}
         }
-        self.address += 1;
+        self.next_url();
         Err(self.give_up(AgentError::Unsigned(problem)))
     }
 
@@ -195,35 +266,63 @@ impl Core {
         match failure {
             Failure::Dates if round.job == Job::RenewSeats => round.job = self.renew()?,
             Failure::Dates if !round.asks_time && !round.corrected => round.asks_time = true,
-            Failure::Dates | Failure::Network => return self.again(round, why, 0),
+            Failure::Dates | Failure::Network => return self.elsewhere(round, why),
             Failure::Mismatch => {
                 round.mismatches += 1;
-                if round.mismatches >= self.record.urls.len() {
-                    return Err(self.give_up(AgentError::Mismatch(format!("{}: {why}", self.url()))));
+                round.note_failure(self.url(), why);
+                if round.mismatches >= self.urls().len() {
+                    return Err(self.give_up(AgentError::Mismatch(round.failures())));
                 }
-                self.address += 1;
+                return self.go_on_after(round, Setback::NotHere);
             }
         }
         Ok(Next::Attempt(round))
     }
 
-    /// Tries the next address after a pause, if there is time.
-    fn again(&mut self, mut round: Box<Round>, why: String, at_least: u64) -> Result<Next, AgentError> {
-        let last = format!("{}: {why}", self.url());
-        self.address += 1;
-        (round.attempts, round.corrected, round.mismatches) = (round.attempts + 1, false, 0);
-        let every = self.record.pace().unwrap_or(u64::MAX);
-        let pause = round.retry.next(at_least).min(every / if round.job == Job::RenewSeats { 4 } else { 2 });
+    fn elsewhere(&mut self, round: Box<Round>, why: String) -> Result<Next, AgentError> {
+        self.again(round, why, Setback::NotHere)
+    }
+
+    fn again(&mut self, mut round: Box<Round>, why: String, setback: Setback) -> Result<Next, AgentError> {
+        round.note_failure(self.url(), why);
+        (round.corrected, round.mismatches) = (false, 0);
+        self.go_on_after(round, setback)
+    }
+
+    /// Plans the next attempt, if there is time.
+    fn go_on_after(&mut self, mut round: Box<Round>, setback: Setback) -> Result<Next, AgentError> {
+        let pauses = match setback {
+            Setback::NotHere => !self.next_url(),
+            Setback::ServerError => {
+                self.next_url();
+                true
+            }
+            Setback::Busy => true,
+        };
+        let at_least = round.quiet_until.saturating_sub(self.now.uptime);
+        let age = self.now.uptime.saturating_sub(round.started);
+        let mut pause = 0;
+        if pauses {
+            // A pass that has waited for timeouts has had its pause, and the next node may take over any moment.
+            let has_waited = self.now.uptime.saturating_sub(round.pass_began) >= FIRST_PAUSE;
+            let is_failover = matches!(setback, Setback::NotHere) && age < FAILOVER;
+            let every = self.record.pace().unwrap_or(u64::MAX);
+            let longest = every / if round.job == Job::RenewSeats { 4 } else { 2 };
+            let backoff = if has_waited && is_failover { 0 } else { round.retry.next(0) };
+            pause = backoff.max(at_least).min(longest);
+            round.pass_began = self.now.uptime.saturating_add(pause);
+            round.quiet_until = 0;
+        }
         let wait = self.record.claims.own.waits_until.map_or(u64::MAX, |until| until.saturating_sub(round.started));
         let timeout = self.timeout_ms.min(round.latest.saturating_sub(round.started)).min(wait.max(SHORTEST_WAIT));
-        if self.now.uptime.saturating_sub(round.started).saturating_add(pause) < timeout {
-            return Ok(Next::Pause(round, pause));
+        if age.saturating_add(pause) < timeout {
+            return Ok(if pauses { Next::Pause(round, pause) } else { Next::Attempt(round) });
         }
         self.record.silent_since = self.record.silent_since.or(Some(self.time()));
         let unreachable = || AgentError::Unreachable {
             seconds: timeout.div_ceil(1_000),
             attempts: round.attempts,
-            last: last.clone(),
+            last: round.failures(),
         };
         self.schedule.outage = Some(unreachable());
         let error = self.give_up(unreachable());

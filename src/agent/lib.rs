@@ -7,6 +7,7 @@
 //! answer under the same number. So nothing counts twice after a lost answer, a crash or a failover.
 //! `storage.rs` says what goes on when saving fails.
 
+mod addresses;
 mod calls;
 mod cause;
 mod claims;
@@ -44,6 +45,8 @@ mod time;
 mod tls_ca;
 mod trust;
 
+#[doc(hidden)]
+pub use addresses::Directory;
 pub use cause::DenialCause;
 #[doc(hidden)]
 pub use claims::Claim;
@@ -82,8 +85,7 @@ pub struct Core {
     now: Now,
     /// How long one call keeps trying.
     pub timeout_ms: u64,
-    /// Counts through the URLs.
-    address: usize,
+    search: addresses::Search,
     /// The key and the last counter for renewals of seats. After a restart, the agent sends a signed request.
     renewals: Option<(renewal::SeatKey, u64)>,
     schedule: schedule::Schedule,
@@ -163,7 +165,7 @@ impl Core {
             waits: Waits::Call,
             now,
             timeout_ms,
-            address: 0,
+            search: addresses::Search::default(),
             renewals: None,
             schedule,
             simulated: false,

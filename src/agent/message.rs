@@ -16,6 +16,8 @@ pub const PROTOCOL: u32 = 1;
 pub const CHAIN: &str = "chain";
 pub const SEATS: &str = "seats";
 pub const PROOF: &str = "proof";
+/// The agent learns the addresses of the server. Only agents name this part.
+pub const ADDRESSES: &str = "addresses";
 pub const PARTS: [&str; 5] = ["borrow", CHAIN, PROOF, "reports", SEATS];
 /// The parts of release 0.1.
 pub const CAN: [&str; 4] = ["borrow", CHAIN, "reports", SEATS];

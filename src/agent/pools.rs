@@ -114,8 +114,7 @@ impl Core {
         let signed = Jws::sign(key, header, &serde_json::to_vec(&query).map_err(invalid)?)?;
         let body = serde_json::to_vec(&signed).map_err(invalid)?;
         let timeout_ms = self.timeout_ms.clamp(1, crate::exchange::ATTEMPT);
-        let request =
-            |url: &String| Request { url: url.clone(), body: body.clone(), time, or_later: false, timeout_ms };
-        Ok(self.record.urls.iter().map(request).collect())
+        let request = |url: String| Request { url, body: body.clone(), time, or_later: false, timeout_ms };
+        Ok(self.urls().into_iter().map(request).collect())
     }
 }

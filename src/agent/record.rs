@@ -149,7 +149,10 @@ pub(super) struct Record {
     pub next_key: Option<Key>,
     /// When this state was created. The evaluation period starts here.
     pub started: u64,
+    /// Those that the operator gave.
     pub urls: Vec<String>,
+    #[serde(default)]
+    pub learned: crate::addresses::Learned,
     pub tls_ca_pem: String,
     /// The fingerprints that replace `tls_ca_pem` since the server has rotated its keys.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -297,7 +300,9 @@ impl Record {
 
     pub(super) fn set_up(&mut self, mut setup: Setup) -> Result<(), AgentError> {
         if let Some(connection) = setup.connection {
-            if setup.settings.urls.is_empty() {
+            if setup.settings.urls.is_empty() && self.knows_ca(&connection.ca) {
+                self.add_urls(connection.urls);
+            } else if setup.settings.urls.is_empty() {
                 setup.settings.urls = connection.urls;
             }
             setup.settings.tls_ca_pem.get_or_insert(connection.ca);
@@ -337,7 +342,7 @@ impl Record {
             return Err(AgentError::invalid(format!("the URL {url}"), "expected https://HOST:PORT/SmartTransport"));
         }
         if !settings.urls.is_empty() {
-            self.urls = settings.urls;
+            self.replace_urls(settings.urls);
         }
         if let Some(pem) = settings.tls_ca_pem {
             self.set_tls_ca(pem);

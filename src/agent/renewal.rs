@@ -1,5 +1,6 @@
 //! The messages that renew seats. They have a MAC instead of a signature, because there are thousands each second.
 
+use crate::Directory;
 use crate::message::PROTOCOL;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as B64;
@@ -57,6 +58,17 @@ pub fn idle_seats(payload: &[u8]) -> Result<Vec<IdleSeats>, serde_json::Error> {
     Ok(serde_json::from_slice::<Payload>(payload)?.idle.unwrap_or_default())
 }
 
+/// Whether the payload of a renewal asks for the addresses of the server.
+#[doc(hidden)]
+#[must_use]
+pub fn wants_addresses(payload: &[u8]) -> bool {
+    #[derive(Deserialize)]
+    struct Payload {
+        addresses: bool,
+    }
+    serde_json::from_slice(payload).is_ok_and(|payload: Payload| payload.addresses)
+}
+
 /// The text that appends `seats` to a JSON object. An empty list is omitted.
 fn seats_field(name: &str, seats: &[IdleSeats]) -> String {
     if seats.is_empty() {
@@ -74,7 +86,7 @@ impl SeatKey {
     /// The body of a renewal, and the SHA-256 of its payload.
     #[must_use]
     pub fn request(&self, instance: &str, counter: u64) -> (Vec<u8>, [u8; 32]) {
-        self.request_with(instance, counter, false, &[])
+        self.request_with_fields(instance, counter, "")
     }
 
     pub(super) fn request_with(
@@ -86,10 +98,13 @@ impl SeatKey {
     ) -> (Vec<u8>, [u8; 32]) {
         let wait = if waits { r#","wait":true"# } else { "" };
         let idle = seats_field("idle", idle);
+        self.request_with_fields(instance, counter, &format!(r#","addresses":true{wait}{idle}"#))
+    }
+
+    fn request_with_fields(&self, instance: &str, counter: u64, fields: &str) -> (Vec<u8>, [u8; 32]) {
         let nonce = hex::encode(random::bytes::<12>());
-        let payload = format!(
-            r#"{{"type":"renew-seats","protocol":{PROTOCOL},"nonce":"{nonce}","counter":{counter}{wait}{idle}}}"#
-        );
+        let payload =
+            format!(r#"{{"type":"renew-seats","protocol":{PROTOCOL},"nonce":"{nonce}","counter":{counter}{fields}}}"#);
         (self.seal(RENEWAL_TYP, instance, &payload), sha256(payload.as_bytes()))
     }
 
@@ -114,8 +129,28 @@ impl SeatKey {
         waiting: Option<Waiting>,
         reclaim: &[IdleSeats],
     ) -> Vec<u8> {
+        self.respond(instance, payload, waiting, reclaim, &Directory::default())
+    }
+
+    /// The same, and tells the product where the server is.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn respond(
+        &self,
+        instance: &str,
+        payload: &[u8],
+        waiting: Option<Waiting>,
+        reclaim: &[IdleSeats],
+        directory: &Directory,
+    ) -> Vec<u8> {
         let more = |Waiting { place, pause_ms }| format!(r#","place":{place},"pause_ms":{pause_ms}"#);
-        let more = waiting.map(more).unwrap_or_default() + &seats_field("reclaim", reclaim);
+        let mut more = waiting.map(more).unwrap_or_default() + &seats_field("reclaim", reclaim);
+        if !directory.addresses.is_empty() {
+            more += &format!(r#","addresses":{}"#, serde_json::json!(directory.addresses));
+        }
+        if let Some(generation) = directory.generation {
+            more += &format!(r#","generation":{generation}"#);
+        }
         let request = B64.encode(sha256(payload));
         let answer = format!(r#"{{"type":"seats-renewed","protocol":{PROTOCOL},"request":"{request}"{more}}}"#);
         self.seal(RENEWED_TYP, instance, &answer)
@@ -139,6 +174,12 @@ impl SeatKey {
     /// The place in an answer that [`Self::confirms`] has checked.
     pub(super) fn waiting(&self, body: &[u8]) -> Option<Waiting> {
         serde_json::from_slice(&self.open(&serde_json::from_slice(body).ok()?)?).ok()
+    }
+
+    /// The addresses in such an answer.
+    pub(super) fn directory(&self, body: &[u8]) -> Directory {
+        let payload = serde_json::from_slice(body).ok().and_then(|jws| self.open(&jws));
+        Directory::read(&payload.unwrap_or_default())
     }
 
     /// The seats that such an answer reclaims.

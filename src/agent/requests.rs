@@ -3,7 +3,7 @@
 use crate::exchange::Job;
 use crate::first_request::Carried;
 use crate::message::{
-    DeviceMember, FormerKeyMember, PARTS, PROTOCOL, REQUEST_TYP, RequestPayload, RequestType, UdiMember,
+    ADDRESSES, DeviceMember, FormerKeyMember, PARTS, PROTOCOL, REQUEST_TYP, RequestPayload, RequestType, UdiMember,
 };
 use crate::record::Wanted;
 use crate::{AgentError, Core};
@@ -132,7 +132,7 @@ impl Core {
         payload.nonce = hex::encode(random::bytes::<12>());
         payload.time = self.record.time.estimate(self.now);
         payload.signer = self.record.trust.signer();
-        payload.can = PARTS.map(str::to_owned).into();
+        payload.can = PARTS.into_iter().chain([ADDRESSES]).map(str::to_owned).collect();
         let key = self.record.key(next_key || self.registers_next_key(job))?;
         let mut header = Header::typ(REQUEST_TYP).with_key(&key.public_key());
         if *job == Job::Numbered {

@@ -269,6 +269,11 @@ fn outage_line(record: &Record, now: u64) -> Option<String> {
 fn transport_line(record: &Record) -> String {
     let urls = &record.urls;
     let mut line = if urls.is_empty() { "not set".to_owned() } else { urls.join(", ") };
+    let learned = record.learned.urls.iter().filter(|url| !urls.contains(url));
+    let learned: Vec<&str> = learned.filter_map(|url| url.split('/').nth(2)).collect();
+    if !learned.is_empty() {
+        line.push_str(&format!(" (learned: {})", learned.join(", ")));
+    }
     if let Some(proxy) = &record.proxy {
         // Do not show a password that is in the proxy's URL.
         line.push_str(&format!(

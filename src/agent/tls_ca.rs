@@ -47,6 +47,9 @@ impl Record {
     /// Takes the operator's setting. What the agent has learned holds only for the setting that it started from.
     pub(super) fn set_tls_ca(&mut self, setting: String) {
         if setting != self.tls_ca_pem {
+            if !self.knows_ca(&setting) {
+                self.learned = crate::addresses::Learned::default();
+            }
             self.learned_tls_ca = None;
         }
         self.tls_ca_pem = setting;

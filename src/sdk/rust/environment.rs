@@ -42,6 +42,11 @@ pub fn registered_urls(folder: &Path) -> Result<Option<Vec<String>>, AgentError>
     Folder { path: folder.into() }.registered_urls().map_err(AgentError::State)
 }
 
+/// Whether the product in this state directory would ignore `offered` in the environment.
+pub fn ignores(folder: &Path, offered: ConnectionString) -> Result<bool, AgentError> {
+    Ok(Folder { path: folder.into() }.adapt(offered).map_err(AgentError::State)?.is_none())
+}
+
 /// Whether this environment variable can hold a connection string.
 #[must_use]
 pub fn is_connection_variable(name: &str) -> bool {

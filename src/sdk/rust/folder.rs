@@ -3,6 +3,7 @@
 //! Each lock has a file of its own that nobody reads or replaces, and readers keep no file open: not all systems allow more.
 
 use crate::system::{self, Existing, open_private};
+use agent::ConnectionString;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde::{Serialize, de::DeserializeOwned};
@@ -91,6 +92,25 @@ impl Folder {
         let state: Value = serde_json::from_slice(&self.state()?.unwrap_or_default()).unwrap_or_default();
         let is_registered = state["registration"].is_object() || state["usage"]["answer"].is_object();
         Ok(serde_json::from_value(state["urls"].clone()).ok().filter(|_| is_registered))
+    }
+
+    /// What to use of a connection string from the environment. It may be meant for another product, so it does not move
+    /// a registered one. A string for the same cluster adds its addresses to the stored ones.
+    pub(super) fn adapt(&self, mut offered: ConnectionString) -> Result<Option<ConnectionString>, String> {
+        let Some(mut urls) = self.registered_urls()? else { return Ok(Some(offered)) };
+        if urls == offered.urls {
+            return Ok(Some(offered));
+        }
+        let state: Value = serde_json::from_slice(&self.state()?.unwrap_or_default()).unwrap_or_default();
+        let is_known = |name: &str| state[name].as_str().is_some_and(|ca| offered.shares_ca(ca));
+        // A product without URLs uses only files, and stays offline.
+        if urls.is_empty() || !is_known("tls_ca_pem") && !is_known("learned_tls_ca") {
+            return Ok(None);
+        }
+        offered.urls.retain(|url| !urls.contains(url));
+        urls.append(&mut offered.urls);
+        offered.urls = urls;
+        Ok(Some(offered))
     }
 
     /// The vendor root of the last setting, or of the first response. The core reports a state that is damaged.

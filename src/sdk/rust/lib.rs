@@ -21,6 +21,7 @@ pub mod http;
 #[doc(hidden)]
 pub mod identity;
 mod interrupt;
+mod patience;
 mod pool_query;
 mod processes;
 mod proxy;
@@ -132,9 +133,10 @@ impl Client {
         let connections = Connections::for_product(&setup, Some(folder))?;
         let folder = (!setup.ephemeral).then(|| Folder::open(folder)).transpose().map_err(AgentError::State)?;
         if let Some(connection) = connections.own()? {
-            // The variable may be meant for another product, so it does not move a registered one.
-            let stored = folder.as_ref().map_or(Ok(None), Folder::registered_urls).map_err(AgentError::State)?;
-            setup.connection = stored.is_none_or(|urls| urls == connection.urls).then_some(connection);
+            setup.connection = match &folder {
+                Some(folder) => folder.adapt(connection).map_err(AgentError::State)?,
+                None => Some(connection),
+            };
         }
         identity::add_default_names(&mut setup)?;
         let (sharing, core, transport) = match &folder {

@@ -17,18 +17,27 @@ impl Client {
     #[doc(hidden)]
     pub fn pools(&self, token: Option<&str>, tag: Option<&str>) -> Result<Pools, AgentError> {
         let begun = Instant::now();
-        let (queries, timeout) = {
-            let inner = self.inner.lock();
-            (inner.core.pool_queries(token, tag, (inner.clock)())?, Duration::from_millis(inner.core.timeout_ms))
-        };
+        let timeout = Duration::from_millis(self.inner.lock().core.timeout_ms);
         let mut attempts = 0;
         let mut last = String::new();
         loop {
+            let queries = {
+                let inner = self.inner.lock();
+                inner.core.pool_queries(token, tag, (inner.clock)())?
+            };
+            let mut mismatches = 0;
             for query in &queries {
                 attempts += 1;
-                match read(self.send(query))? {
-                    Ok(pools) => return Ok(pools),
-                    Err(why) => last = why,
+                let event = self.send(query);
+                if let Event::Answer { status: 503, body } = &event {
+                    self.inner.lock().core.take_hints(body);
+                }
+                match read(event) {
+                    Ok(Ok(pools)) => return Ok(pools),
+                    Ok(Err(why)) => last = why,
+                    // A former address may belong to another machine by now.
+                    Err(AgentError::Mismatch(_)) if mismatches + 1 < queries.len() => mismatches += 1,
+                    Err(error) => return Err(error),
                 }
             }
             if begun.elapsed() + RETRY >= timeout {

@@ -2,6 +2,7 @@
 
 use crate::authority::{Verifier, provider};
 use crate::http::Head;
+use crate::patience::{Experience, Patience, SILENCE};
 use crate::proxy::Proxy;
 use agent::message::{JOSE_JSON, PATHS};
 use agent::{AgentError, Core, Event, Failure, Request};
@@ -14,18 +15,12 @@ use std::net::{TcpStream, ToSocketAddrs};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// The timeout to connect, and for each read. It is short: after a failover, the agent gives up a dead connection soon,
-/// because the virtual address already answers from the other node.
-const SILENCE: Duration = Duration::from_secs(2);
 /// The timeout for the response to CONNECT, before which the proxy looks up the server and connects to it.
 const TUNNEL_SILENCE: Duration = Duration::from_secs(4);
 /// How long a host may take to acknowledge a request on a kept connection, beside three round trips. It covers a
 /// delayed acknowledgement, and one lost packet.
 #[cfg(target_os = "linux")]
 const ACKNOWLEDGEMENT: Duration = Duration::from_millis(300);
-/// How often the agent tries to reach a host that has just fallen silent, beside two round trips. TCP alone would try
-/// once a second, and miss the moment at which another node takes the address.
-const RECONNECT_EVERY: Duration = Duration::from_millis(50);
 
 type Connection = BufReader<StreamOwned<ClientConnection, Socket>>;
 
@@ -35,8 +30,9 @@ pub(super) struct Transport {
     verifier: Option<Verifier>,
     proxy: Option<Proxy>,
     kept: Option<Kept>,
-    /// The URL and the round trip of a kept connection whose host fell silent in the last attempt.
-    silent: Option<(String, Duration)>,
+    /// All URLs of the server.
+    urls: Vec<String>,
+    experience: Experience,
 }
 
 /// A connection between two requests.
@@ -79,12 +75,20 @@ impl Transport {
         urls.iter().try_for_each(|url| Address::of_server(url).map(drop))?;
         let settings = (ca.into(), proxy.map(Into::into));
         let proxy = Proxy::choose(proxy)?;
-        Ok(Self { settings, verifier: Verifier::new(ca)?, proxy, kept: None, silent: None })
+        Ok(Self {
+            settings,
+            verifier: Verifier::new(ca)?,
+            proxy,
+            kept: None,
+            urls: core.urls(),
+            experience: Experience::default(),
+        })
     }
 
-    /// Takes settings that another process has stored, and the CAs that the agent has learned.
+    /// Takes settings that another process has stored, and the CAs and URLs that the agent has learned.
     pub(super) fn update(&mut self, core: &Core) -> Result<(), AgentError> {
         let (_, ca, proxy) = core.transport();
+        self.urls = core.urls();
         if proxy != self.settings.1.as_deref() {
             *self = Self::new(core)?;
         } else if ca != self.settings.0 {
@@ -122,10 +126,9 @@ impl Transport {
     fn post(&mut self, request: &Request) -> io::Result<Event> {
         let deadline = Instant::now() + Duration::from_millis(request.timeout_ms);
         let server = Address::of_server(&request.url).map_err(mismatch)?;
-        let silent = self.silent.take().filter(|(url, _)| *url == request.url);
         let (mut connection, is_kept) = match self.kept.take() {
             Some(kept) if self.can_reuse(&kept, &server, request)? => (kept.connection, true),
-            _ => (self.connect(&server, request, deadline, silent.map(|(_, round_trip)| round_trip))?, false),
+            _ => (self.connect(&server, request, deadline)?, false),
         };
         let (Address { path, host_and_port: host, .. }, length) = (server, request.body.len());
         let head = format!(
@@ -137,11 +140,14 @@ impl Transport {
         stream.flush()?;
         // A new connection has just shown that its host lives, and may be slower than the last one.
         if is_kept && stream.sock.is_host_silent()? {
-            self.silent = Some((request.url.clone(), stream.sock.round_trip));
+            self.experience.note_silence(&request.url);
             return Err(ErrorKind::TimedOut.into());
         }
         let head = Head::read(&mut connection)?;
         let (status, body) = (head.status()?, head.body(&mut connection)?);
+        if status < 500 {
+            self.experience.note_service(&request.url, connection.get_ref().sock.round_trip);
+        }
         // The address may have moved away from a node that does not serve.
         if (200..500).contains(&status) && !head.header("connection").eq_ignore_ascii_case("close") {
             self.kept = Some(Kept { url: request.url.clone(), connection, is_provisional: request.or_later });
@@ -163,19 +169,25 @@ impl Transport {
         Ok(self.verifier_for(request)?.verify_chain(certificate, chain, &name, &[]).is_ok())
     }
 
+    fn open_socket(&mut self, server: &Address, url: &str, deadline: Instant) -> io::Result<Socket> {
+        if let Some(proxy) = self.proxy_for(server) {
+            return Socket::connect(&proxy.host_and_port, deadline, Patience::FULL);
+        }
+        let socket = Socket::connect(&server.host_and_port, deadline, self.experience.patience(url, &self.urls));
+        match &socket {
+            Ok(_) => self.experience.note_connection(url),
+            Err(_) => self.experience.note_silence(url),
+        }
+        socket
+    }
+
     fn verifier_for(&self, request: &Request) -> io::Result<Verifier> {
         let verifier =
             self.verifier.clone().ok_or_else(|| mismatch("the authority of its TLS certificate (`ca`) is missing"))?;
         Ok(Verifier { now: request.time, or_later: request.or_later, ..verifier })
     }
 
-    fn connect(
-        &self,
-        server: &Address,
-        request: &Request,
-        deadline: Instant,
-        lost_round_trip: Option<Duration>,
-    ) -> io::Result<Connection> {
+    fn connect(&mut self, server: &Address, request: &Request, deadline: Instant) -> io::Result<Connection> {
         // A new configuration resumes no session, so each connection is checked at its own time.
         let config = ClientConfig::builder_with_provider(provider())
             .with_safe_default_protocol_versions()
@@ -185,11 +197,9 @@ impl Transport {
             .with_no_client_auth();
         let mut tls = ClientConnection::new(config.into(), server.host.clone().try_into().map_err(mismatch)?)
             .map_err(mismatch)?;
-        let proxy = self.proxy_for(server);
         let begun = Instant::now();
-        let retry_every = lost_round_trip.map_or(SILENCE, |round_trip| RECONNECT_EVERY + 2 * round_trip);
-        let mut socket = Socket::connect(&proxy.unwrap_or(server).host_and_port, deadline, retry_every)?;
-        if let Some(proxy) = proxy {
+        let mut socket = self.open_socket(server, &request.url, deadline)?;
+        if let Some(proxy) = self.proxy_for(server) {
             socket.silence = TUNNEL_SILENCE;
             let login =
                 proxy.login.as_ref().map(|login| format!("Proxy-Authorization: Basic {}\r\n", STANDARD.encode(login)));
@@ -237,12 +247,17 @@ fn timeout(deadline: Instant, silence: Duration) -> io::Result<Duration> {
 }
 
 impl Socket {
-    fn connect(host_and_port: &str, deadline: Instant, retry_every: Duration) -> io::Result<Self> {
+    fn connect(host_and_port: &str, deadline: Instant, patience: Patience) -> io::Result<Self> {
         let connect = |address| {
-            let end = deadline.min(Instant::now() + SILENCE);
+            let end = deadline.min(Instant::now() + patience.total);
+            let is_takeover = patience.each < patience.total;
             loop {
-                match TcpStream::connect_timeout(&address, timeout(end, retry_every)?) {
+                match TcpStream::connect_timeout(&address, timeout(end, patience.each)?) {
                     Err(error) if error.kind() == ErrorKind::TimedOut => {}
+                    // After three seconds, the kernel or a router reports that no host has the address yet.
+                    Err(error) if error.kind() == ErrorKind::HostUnreachable && is_takeover => {
+                        std::thread::sleep(patience.each);
+                    }
                     result => return result,
                 }
             }

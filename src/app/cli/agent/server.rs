@@ -4,7 +4,7 @@ use super::connection::root_pin;
 use super::{CliError, Connection, FOLDER, directory, secret};
 use crate::cli::console::errln;
 use agent::{AgentError, ConnectionString, token_mark};
-use client::environment::{Connections, registered_urls, vendor_mark};
+use client::environment::{Connections, ignores, registered_urls, vendor_mark};
 use client::{Client, SEATS_VARIABLE};
 use std::path::Path;
 
@@ -112,7 +112,7 @@ impl Connection {
         let stored = registered_urls(&folder).ok()??;
         let vendor = vendor_mark(root_pin(&self.root).ok()?.as_ref(), Some(&folder)).ok()?;
         let offered = Connections::read(vendor).own().ok()??;
-        let is_other = !offered.ephemeral && !stored.is_empty() && offered.urls != stored;
+        let is_other = !offered.ephemeral && !stored.is_empty() && ignores(&folder, offered.clone()).ok()?;
         is_other.then_some((stored, offered.urls))
     }
 

@@ -1,0 +1,164 @@
+//! The addresses of the server: those that the operator gave, those that the server has named, and which one is next.
+//!
+//! The operator's addresses are never dropped. They are the way back when all learned ones have changed.
+
+use crate::connection::{is_address, url_of};
+use crate::record::Record;
+use crate::{ConnectionString, Core};
+use input::typed::fingerprints;
+use serde::{Deserialize, Serialize};
+
+/// A server names at most 12. More would only prolong each outage.
+const MAX_ADDRESSES: usize = 32;
+/// How long a server with older data is passed over, in milliseconds. A failover of the real cluster takes less. After
+/// that, the older data may be all that the site has left.
+const PASS_OVER_OLD_DATA: u64 = 5_000;
+
+/// The fields of a response that say where the server is.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct Directory {
+    /// Each as `HOST` or `HOST:PORT`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub addresses: Vec<String>,
+    /// Grows when the nodes of the cluster change.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub generation: Option<u64>,
+}
+
+impl Directory {
+    /// Reads a payload or an unsigned error. Malformed fields count as absent.
+    pub(super) fn read(json: &[u8]) -> Self {
+        serde_json::from_slice(json).unwrap_or_default()
+    }
+
+    fn urls(&self) -> Vec<String> {
+        self.addresses.iter().filter(|address| is_address(address)).take(MAX_ADDRESSES).map(|one| url_of(one)).collect()
+    }
+}
+
+/// What responses have said about the server of the operator's settings.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct Learned {
+    pub urls: Vec<String>,
+    generation: u64,
+    /// The URL of the last response. A new process starts there.
+    last_used: Option<String>,
+}
+
+/// The search for an address that serves. It ends with a trusted response.
+#[derive(Default)]
+pub(super) struct Search {
+    current: Option<String>,
+    /// The URLs that have failed in this pass through all of them.
+    tried: Vec<String>,
+    /// From a node that does not serve. They are not signed, so they are not stored.
+    hints: Vec<String>,
+    /// The uptime of the first response with older data.
+    saw_old_data: Option<u64>,
+}
+
+impl Record {
+    /// Whether these fingerprints name a CA that the product has been given, or has learned.
+    pub(super) fn knows_ca(&self, ca: &str) -> bool {
+        [&self.tls_ca_pem, self.tls_ca()].into_iter().any(|known| have_common_ca(known, ca))
+    }
+
+    /// Takes the URLs of a connection string for the same cluster. They come first, and the earlier ones stay.
+    pub(super) fn add_urls(&mut self, mut given: Vec<String>) {
+        if given.first() != self.urls.first() {
+            self.learned.last_used = None;
+        }
+        self.urls.retain(|url| !given.contains(url));
+        given.append(&mut self.urls);
+        self.urls = given;
+    }
+
+    /// Takes URLs that may be those of another server.
+    pub(super) fn replace_urls(&mut self, given: Vec<String>) {
+        if given != self.urls {
+            self.learned = Learned::default();
+        }
+        self.urls = given;
+    }
+}
+
+fn have_common_ca(one: &str, other: &str) -> bool {
+    let other = fingerprints(other).unwrap_or_default();
+    fingerprints(one).unwrap_or_default().iter().any(|pin| other.contains(pin))
+}
+
+impl ConnectionString {
+    /// Whether it is for the cluster with one of the fingerprints in `ca`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn shares_ca(&self, ca: &str) -> bool {
+        have_common_ca(&self.ca, ca)
+    }
+}
+
+impl Core {
+    /// The URL of the next attempt. Empty for a product without a server.
+    pub(super) fn url(&self) -> &str {
+        let record = &self.record;
+        let chosen = self.search.current.as_ref().or(record.learned.last_used.as_ref()).or(record.urls.first());
+        chosen.map_or("", String::as_str)
+    }
+
+    /// All URLs, in the order in which they are tried.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn urls(&self) -> Vec<String> {
+        let mut all = vec![self.url().to_owned()];
+        for url in self.search.hints.iter().chain(&self.record.learned.urls).chain(&self.record.urls) {
+            if !all.contains(url) {
+                all.push(url.clone());
+            }
+        }
+        all.retain(|url| !url.is_empty());
+        all
+    }
+
+    /// Notes the addresses in the unsigned error of a node that does not serve. TLS has shown that it is our node.
+    #[doc(hidden)]
+    pub fn take_hints(&mut self, problem: &[u8]) {
+        let hints = Directory::read(problem).urls();
+        if !hints.is_empty() {
+            self.search.hints = hints;
+        }
+    }
+
+    /// Moves on to the next URL. Returns false if all have been tried, so that a new pass begins.
+    pub(super) fn next_url(&mut self) -> bool {
+        self.search.tried.push(self.url().to_owned());
+        self.search.current = self.urls().into_iter().find(|url| !self.search.tried.contains(url));
+        if self.search.current.is_none() {
+            self.search.tried.clear();
+        }
+        self.search.current.is_some()
+    }
+
+    /// Whether to try the other addresses first, because this response comes from an old copy of the server.
+    pub(super) fn passes_over(&mut self, directory: &Directory) -> bool {
+        if directory.generation.unwrap_or_default() >= self.record.learned.generation || self.urls().len() < 2 {
+            return false;
+        }
+        let since = *self.search.saw_old_data.get_or_insert(self.now.uptime);
+        self.now.uptime.saturating_sub(since) < PASS_OVER_OLD_DATA.min(self.timeout_ms / 2)
+    }
+
+    /// Takes the fields of a trusted response from [`Self::url`].
+    pub(super) fn learn_addresses(&mut self, directory: &Directory) {
+        let mut urls = directory.urls();
+        if urls.is_empty() {
+            urls.clone_from(&self.record.learned.urls);
+        }
+        let generation = directory.generation.unwrap_or_default();
+        let learned = Learned { urls, generation, last_used: Some(self.url().to_owned()) };
+        self.unsaved |= learned != self.record.learned;
+        self.record.learned = learned;
+        self.search = Search::default();
+    }
+}
