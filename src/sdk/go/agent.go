@@ -98,7 +98,9 @@ func isPermanent(err error) bool { return err != nil && details(err).Code != Cod
 type Agent struct {
 	config     Config
 	ca, root   anchors
-	connection *connection   // Nil without a connection string.
+	connection *connection // Nil without a connection string.
+	givenURLs  []string    // Those of the Config, in their usual spelling.
+	proxy      proxyChoice
 	allSkipped error         // Why the environment has none for this product, or nil.
 	calling    chan struct{} // Held for a whole call that makes a request.
 	enforces   bool          // Every license ends after its term and its grace period, whatever its policy.
@@ -106,9 +108,11 @@ type Agent struct {
 	mu        sync.Mutex // Guards the rest. It is released while a call waits for the network.
 	closed    bool
 	state     state
-	stored    []byte            // The state after the last write. A change that is taken back ends here.
-	proven    map[string]*proof // The proofs that belong to stored.
-	servers   []*server
+	stored    []byte             // The state after the last write. A change that is taken back ends here.
+	proven    map[string]*proof  // The proofs that belong to stored.
+	servers   map[string]*server // By URL.
+	server    *server            // That of the last attempt.
+	search    search
 	seats     seats
 	queue     queue
 	jobToken  string // A job comes back with it if the server has forgotten it.
@@ -185,7 +189,7 @@ func newAgent(config Config, isCheckout bool) (*Agent, error) {
 	if a.root, err = config.roots(); err != nil {
 		return nil, err
 	}
-	if err := a.addServers(); err != nil {
+	if err := a.readServers(); err != nil {
 		return nil, err
 	}
 	if err := a.change(a.openState); err != nil {

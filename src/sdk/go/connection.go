@@ -41,7 +41,7 @@ func parseConnection(text string) (*connection, error) {
 		if !hostAndPort.MatchString(host) {
 			return nil, errors.New("its host is missing or malformed")
 		}
-		parsed.URLs = append(parsed.URLs, "https://"+host+"/SmartTransport")
+		parsed.URLs = append(parsed.URLs, urlOf(host))
 	}
 	if fingerprints, err := parseAnchors(ca); err != nil || len(fingerprints) == 0 {
 		return nil, errors.New("the fingerprint of its CA is missing or incomplete")
@@ -96,12 +96,13 @@ func (c *Config) storedState() (stored state) {
 
 // chooseConnection returns the connection to use, or nil. The variable may be meant for another product, so it does not
 // move a registered one, or take one online that uses only files. For a checkout, it is the only setting, and always counts.
+// A string for the same cluster adds its addresses to the stored ones.
 func (a *Agent) chooseConnection(needsServer bool) (*connection, error) {
 	var stored state
-	if !a.config.namesServer() && !a.config.Ephemeral {
+	if !a.config.Ephemeral {
 		stored = a.config.storedState()
 	}
-	isRegistered := stored.Instance != "" || stored.Usage.NextReport != 0
+	isRegistered := !a.config.namesServer() && (stored.Instance != "" || stored.Usage.NextReport != 0)
 	if isRegistered && stored.Connection == nil && !needsServer {
 		return nil, nil
 	}
@@ -109,6 +110,10 @@ func (a *Agent) chooseConnection(needsServer bool) (*connection, error) {
 	given := found.own
 	a.allSkipped = found.allSkipped
 	switch {
+	case given != nil && stored.isSameCluster(given) && isRegistered && !needsServer:
+		given.URLs = union(stored.Connection.URLs, given.URLs)
+	case given != nil && stored.isSameCluster(given):
+		given.URLs = union(given.URLs, stored.Connection.URLs)
 	case err != nil || !isRegistered || stored.Connection == nil:
 		return given, err
 	case given == nil:
@@ -119,6 +124,19 @@ func (a *Agent) chooseConnection(needsServer bool) (*connection, error) {
 		return stored.Connection, nil
 	}
 	return given, nil
+}
+
+// isSameCluster says whether the connection has a CA that the product has been given, or has learned.
+func (s *state) isSameCluster(given *connection) bool {
+	offered, err := parseAnchors(given.CA)
+	if err != nil || s.Connection == nil {
+		return false
+	}
+	if s.LearnedCA != nil && offered.hasAny(s.LearnedCA.Trusted) {
+		return true
+	}
+	known, err := parseAnchors(s.Connection.CA)
+	return err == nil && offered.hasAny(known.fingerprints())
 }
 
 // connect fills in the URLs and the CA, unless the Config has them.

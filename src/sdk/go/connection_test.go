@@ -23,7 +23,8 @@ func TestATruncatedConnectionIsRefusedWithoutShowingTheToken(t *testing.T) {
 
 func TestTheVariableDoesNotMoveARegisteredProduct(t *testing.T) {
 	for _, c := range []struct{ atRegistration, later, url string }{
-		{connectionTo("a.example"), connectionTo("b.example"), "https://a.example/SmartTransport"},
+		{connectionTo("a.example"), strings.ReplaceAll(connectionTo("b.example"), "abab", "cdcd"), "https://a.example/SmartTransport"},
+		{connectionTo("a.example"), connectionTo("b.example"), "https://a.example/SmartTransport,https://b.example/SmartTransport"},
 		{connectionTo("a.example"), "", "https://a.example/SmartTransport"},
 		{"", connectionTo("b.example"), ""},
 	} {

@@ -104,7 +104,7 @@ func (a *Agent) encode(r *request, key ed25519.PrivateKey) (body []byte, hash st
 
 func (a *Agent) payload(r *request) object {
 	s, c := &a.state, &a.config
-	p := object{"type": r.Type, "time": most(0, a.tick()), "can": []string{"borrow", "chain", "proof", "reports", "seats"}}
+	p := object{"type": r.Type, "time": most(0, a.tick()), "can": []string{"addresses", "borrow", "chain", "proof", "reports", "seats"}}
 	if len(s.Chain) > 0 && r.Token == "" {
 		p["signer"] = digest(s.Chain[0])
 	}
@@ -214,6 +214,7 @@ type answer struct {
 	CAUpdate       *caUpdate `json:"tls_ca"`
 	owner
 	grant
+	whereabouts
 
 	from      trust // Who has signed it.
 	sent      int64 // The uptime at which the attempt was sent.
@@ -262,7 +263,8 @@ func understood(name string) bool {
 	case "borrow", "chain", "proof", "reports", "seats", "type", "protocol", "request", "time", "can", "must_understand",
 		"ignored", "instance", "number", "repeated", "account", "virtual_account", "export_controlled", "certificate",
 		"status", "licenses", "authorized", "next_contact", "expires", "enforce_from", "refused", "link", "seat_key",
-		"code", "title", "detail", "acknowledged", "waiting", "next_report", "meters", "place", "tls_ca":
+		"code", "title", "detail", "acknowledged", "waiting", "next_report", "meters", "place", "tls_ca",
+		"addresses", "generation":
 		return true
 	}
 	return false

@@ -95,7 +95,7 @@ func (a *Agent) attemptRenewal(ctx context.Context) error {
 	}
 	a.seats.counter++
 	header := object{"alg": "HS256", "typ": "licraft-renewal+jws", "kid": a.state.Instance}
-	payload := object{"type": "renew-seats", "counter": a.seats.counter}
+	payload := object{"type": "renew-seats", "counter": a.seats.counter, "addresses": true}
 	if a.queue.Waits {
 		payload["wait"] = true
 	}
@@ -114,6 +114,7 @@ func (a *Agent) attemptRenewal(ctx context.Context) error {
 		Place         int64
 		Pause         int64 `json:"pause_ms"`
 		Reclaim       []idleSeats
+		whereabouts
 	}
 	switch e, err := decode(body, &ans); {
 	case err != nil:
@@ -122,9 +123,14 @@ func (a *Agent) attemptRenewal(ctx context.Context) error {
 		return errors.New("the answer has a wrong MAC")
 	case e.header.Typ != "licraft-renewed+jws" || ans.Type != "seats-renewed" || ans.Request != hash:
 		return errors.New("the answer is for another request")
+	case a.passesOver(ans.whereabouts):
+		return errOldData
 	}
 	a.startLeases(sent)
 	a.noteReclaims(ans.Reclaim, sent)
 	a.stillWaits(ans.Place, ans.Pause)
+	if a.learnAddresses(ans.whereabouts) {
+		a.save()
+	}
 	return nil
 }

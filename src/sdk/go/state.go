@@ -24,10 +24,11 @@ type state struct {
 	Registering *request // An open registration. If it is refused, the old one goes on.
 	Files       []exported
 	Usage       usage
-	Release     release     // That of the process that has started first.
-	Connection  *connection `json:",omitempty"` // The server that was last used.
-	LearnedCA   *learnedCA  `json:",omitempty"` // Nil while the setting itself is trusted.
-	Login       string      `json:",omitempty"` // The user of the processes that have none configured.
+	Release     release           // That of the process that has started first.
+	Connection  *connection       `json:",omitempty"` // The server that was last used.
+	LearnedCA   *learnedCA        `json:",omitempty"` // Nil while the setting itself is trusted.
+	Addresses   *learnedAddresses `json:",omitempty"`
+	Login       string            `json:",omitempty"` // The user of the processes that have none configured.
 	// No process has had a host name to send, so the server has none to forget. Older agents have not recorded this.
 	NeverHadHost bool `json:",omitempty"`
 }

@@ -15,6 +15,8 @@ import (
 const (
 	attemptTimeout = 10 * time.Second
 	silence        = 2 * time.Second
+	// For the first connection to one of several addresses. A server that is farther away gets silence in the next pass.
+	firstTry = 400 * time.Millisecond
 	// Before its response to CONNECT, a proxy looks up the server and connects to it.
 	tunnelSilence = 4 * time.Second
 )
@@ -33,12 +35,13 @@ type link struct {
 	roundTrip   time.Duration
 }
 
-func dial(ctx context.Context, address string, isProxy bool) (net.Conn, error) {
+func dial(ctx context.Context, address string, limit time.Duration, isProxy bool) (net.Conn, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	timer := time.AfterFunc(silence, cancel)
 	defer timer.Stop()
-	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{DNSDone: func(httptrace.DNSDoneInfo) { timer.Reset(silence) }})
+	// The lookup of a name has a timeout of its own.
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{ConnectStart: func(_, _ string) { timer.Reset(limit) }})
 	begun := time.Now()
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
 	if err != nil && ctx.Err() != nil {

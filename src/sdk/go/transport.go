@@ -14,16 +14,18 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"sync/atomic"
 	"time"
 )
 
 const maxAnswer = 4 << 20
 
-// server is one address. The first of Agent.servers is in use.
+// server is one address.
 type server struct {
 	url, host string
 	proxy     *url.URL
 	kept      *pool
+	hasOthers atomic.Bool // Other addresses have not been tried yet, so a connection may not take long.
 }
 
 // pool holds the connection to a server. Agent.mu guards its own fields.
@@ -33,26 +35,52 @@ type pool struct {
 	chain     []*x509.Certificate // The one that was checked in this way.
 }
 
-func (a *Agent) addServers() error {
-	choice, err := chooseProxy(a.config.Proxy)
-	if err != nil {
+func parseServer(text string) (*url.URL, error) {
+	address, err := url.Parse(strings.TrimSpace(text))
+	if err != nil || address.Scheme != "https" || address.Hostname() == "" {
+		return nil, fail(CodeInvalid, "the address %q has a wrong form; write https://HOST:PORT/SmartTransport", text)
+	}
+	if address.Path == "" || address.Path == "/" {
+		address.Path = "/SmartTransport"
+	}
+	return address, nil
+}
+
+func (a *Agent) readServers() (err error) {
+	if a.proxy, err = chooseProxy(a.config.Proxy); err != nil {
 		return err
 	}
+	a.servers = map[string]*server{}
 	for _, text := range a.config.URLs {
-		address, err := url.Parse(strings.TrimSpace(text))
-		if err != nil || address.Scheme != "https" || address.Hostname() == "" {
-			return fail(CodeInvalid, "the address %q has a wrong form; write https://HOST:PORT/SmartTransport", text)
+		address, err := parseServer(text)
+		if err != nil {
+			return err
 		}
 		if len(a.ca) == 0 {
 			return fail(CodeInvalid, "cannot check the server: Config.CA is empty; use the value that came with the token")
 		}
-		if address.Path == "" || address.Path == "/" {
-			address.Path = "/SmartTransport"
-		}
-		s := &server{url: address.String(), host: address.Hostname(), proxy: choice.forHost(address.Hostname())}
-		s.kept = a.newPool(s, false)
-		a.servers = append(a.servers, s)
+		a.givenURLs = union(a.givenURLs, []string{address.String()})
 	}
+	return nil
+}
+
+// chooseServer sets the server of the next attempt.
+func (a *Agent) chooseServer() error {
+	urls := a.urls()
+	if a.servers[urls[0]] == nil {
+		address, err := parseServer(urls[0])
+		if err != nil {
+			return err
+		}
+		s := &server{url: urls[0], host: address.Hostname(), proxy: a.proxy.forHost(address.Hostname())}
+		s.kept = a.newPool(s, false)
+		a.servers[s.url] = s
+	}
+	if a.server != nil && a.server.url != urls[0] {
+		a.server.kept.CloseIdleConnections()
+	}
+	a.server = a.servers[urls[0]]
+	a.server.hasOthers.Store(len(urls) > 1 && !a.search.isRepeated)
 	return nil
 }
 
@@ -72,7 +100,10 @@ func (a *Agent) newPool(s *server, isForTime bool) *pool {
 	p.Transport = &http.Transport{
 		Proxy: http.ProxyURL(s.proxy), DisableCompression: true, TLSHandshakeTimeout: attemptTimeout,
 		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
-			return dial(ctx, address, s.proxy != nil)
+			if s.proxy == nil && s.hasOthers.Load() {
+				return dial(ctx, address, firstTry, false)
+			}
+			return dial(ctx, address, silence, s.proxy != nil)
 		},
 		// The usual check knows no fingerprints, so verify takes its place.
 		TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: true, VerifyConnection: verify},
@@ -125,7 +156,7 @@ func fetch(ctx context.Context, via *http.Transport, address string, body []byte
 
 // post returns the body of a signed answer. An unsigned problem is an Error.
 func (a *Agent) post(ctx context.Context, body []byte) ([]byte, error) {
-	address, via := a.servers[0].url, a.servers[0].kept.Transport
+	address, via := a.server.url, a.server.kept.Transport
 	var response *http.Response
 	var data []byte
 	var err error
@@ -142,13 +173,18 @@ func (a *Agent) post(ctx context.Context, body []byte) ([]byte, error) {
 	var problem struct {
 		Code, Detail string
 		RetryAfter   int64 `json:"retry_after_ms"`
+		Addresses    []string
 	}
 	if kind != "application/problem+json" || json.Unmarshal(data, &problem) != nil || problem.Code == "" {
 		return nil, fmt.Errorf("something that is no license server has answered %q", response.Status)
 	}
 	// Nobody has signed this, so it cannot silence the agent for long.
 	a.tick()
-	a.quietUntil = a.uptime + least(problem.RetryAfter, a.longestPause())
+	a.quietUntil = most(a.quietUntil, a.uptime+least(problem.RetryAfter, a.longestPause()))
+	// TLS has shown that this is a node of our server.
+	if hints := urlsOf(problem.Addresses); hints != nil {
+		a.search.hints = hints
+	}
 	hint := fail(problem.Code, "the server has answered %s: %s", problem.Code, problem.Detail)
 	hint.status = response.StatusCode
 	return nil, hint
@@ -171,14 +207,18 @@ func (a *Agent) attempt(ctx context.Context, r *request, key ed25519.PrivateKey)
 	} else if err != nil {
 		return nil, fmt.Errorf("the answer is not valid: %v", err)
 	}
+	if a.passesOver(ans.whereabouts) {
+		return nil, errOldData
+	}
 	a.setTime(ans.Time)
 	ans.sent, ans.carried = sent, r.carried
+	a.learnAddresses(ans.whereabouts)
 	return ans, a.learn(ans)
 }
 
 // askTime corrects the offset. A signed refusal tells the time, too. An older server does not know the request.
 func (a *Agent) askTime(ctx context.Context, token string, key ed25519.PrivateKey) error {
-	s := a.servers[0]
+	s := a.server
 	a.replacePool(s, true)
 	_, err := a.attempt(ctx, &request{Type: "time", Token: token}, key)
 	if e := details(err); err != nil && !e.Signed && e.Code != "malformed-request" {
@@ -223,16 +263,19 @@ func isSkew(err error) bool { return details(err).Signed && details(err).Code ==
 
 // round repeats try until it has an outcome. An error without a code counts as no answer.
 func (a *Agent) round(caller context.Context, try func(context.Context) error) error {
-	if len(a.servers) == 0 && a.allSkipped != nil {
+	if len(a.givenURLs) == 0 && a.allSkipped != nil {
 		return a.allSkipped
 	}
-	if len(a.servers) == 0 {
+	if len(a.givenURLs) == 0 {
 		return fail(CodeInvalid, "cannot send the request: no server is known; set Config.Connection or Config.URLs, or use files")
 	}
 	ctx, cancel := context.WithTimeout(caller, a.timeoutUntil(a.claim.WaitsUntil))
 	defer cancel()
 	var last error
 	for pause, untrusted := int64(100), 0; ctx.Err() == nil; {
+		if err := a.chooseServer(); err != nil {
+			return err
+		}
 		err := try(ctx)
 		e := details(err)
 		again := e.Code == "" || e.status == http.StatusTooManyRequests || e.status >= 500 || isSkew(err)
@@ -241,20 +284,26 @@ func (a *Agent) round(caller context.Context, try func(context.Context) error) e
 			return err
 		}
 		if last == nil || ctx.Err() == nil {
-			last = fmt.Errorf("%s: %w", a.servers[0].url, err)
+			last = fmt.Errorf("%s: %w", a.server.url, err)
 		}
-		a.servers = append(a.servers[1:], a.servers[0])
+		// A busy server is the right one. After another error of the server, the next address may lead to the same node.
+		hasUntried := e.status != http.StatusTooManyRequests && a.nextURL()
+		isElsewhere := !again || e.Code == "" || e.Code == "standby" || e.Code == "unavailable"
 		if again {
+			untrusted = 0
 			if caller.Err() == nil {
 				a.outage = last.Error()
 			}
-			if err := a.pause(ctx, pause/2+upTo(pause/2)); err != nil {
-				return err
-			}
-			pause, untrusted = least(2*pause, 10*second), 0
-		} else if untrusted++; untrusted == len(a.servers) {
+		} else if untrusted++; untrusted >= len(a.urls()) {
 			return fail(CodeUntrusted, "%w", last)
 		}
+		if hasUntried && isElsewhere {
+			continue
+		}
+		if err := a.pause(ctx, pause/2+upTo(pause/2)); err != nil {
+			return err
+		}
+		pause = least(2*pause, 10*second)
 	}
 	if last == nil {
 		last = ctx.Err()

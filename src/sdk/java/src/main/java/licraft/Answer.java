@@ -13,11 +13,12 @@ import licraft.Crypto.Jws;
 
 /** A verified answer, or an unsigned error. Only the word of an answer signer has more than a body. */
 record Answer(Json body, List<String> chain, String account, Jws jws, Map<String, Proof> proofs) {
-    static final List<String> CAN = List.of("borrow", "chain", "proof", "reports", "seats");
+    static final List<String> CAN = List.of("addresses", "borrow", "chain", "proof", "reports", "seats");
     private static final Map<String, String> EXPECTED = Map.of("register", "registered", "authorize", "authorized",
             "renew-authorization", "authorized", "renew-id", "id-renewed", "deregister", "deregistered",
             "report", "reported", "time", "time");
-    private static final String COMMON_MEMBERS = "type protocol request time can must_understand ignored tls_ca";
+    private static final String COMMON_MEMBERS =
+            "type protocol request time can must_understand ignored tls_ca addresses generation";
     private static final Map<String, String> MEMBERS = Map.of(
             "registered", "instance number repeated account virtual_account export_controlled certificate",
             "authorized", "instance number account virtual_account export_controlled status licenses refused "
@@ -115,8 +116,8 @@ record Answer(Json body, List<String> chain, String account, Jws jws, Map<String
                 case "instance", "account", "virtual_account", "code" -> body.text(name);
                 case "link", "detail" -> body.text(name, null);
                 case "next_contact", "expires", "next_report" -> body.number(name);
-                case "number", "enforce_from", "place" -> body.number(name, 0);
-                case "ignored" -> body.list(name, String.class);
+                case "number", "enforce_from", "place", "generation" -> body.number(name, 0);
+                case "ignored", "addresses" -> body.list(name, String.class);
                 case "tls_ca" -> LearnedCa.Update.of(body);
                 case "acknowledged" -> body.list(name, Long.class);
                 case "licenses" -> body.objects(name).forEach(Verdict::checkMembers);

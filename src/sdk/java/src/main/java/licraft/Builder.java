@@ -257,7 +257,9 @@ public final class Builder {
             throw new IllegalArgumentException("Proofs cannot be checked without the vendor root. Call root().");
         }
         boolean isJob = directory == null;
-        List<URI> addresses = server == null || !urls.isEmpty() ? urls : server.urls;
+        List<URI> addresses = server == null || !urls.isEmpty()
+                ? urls
+                : Addresses.merged(server, StateFile.peek(directory));
         List<String> fingerprints = server == null || hasCa ? caFingerprints : server.caFingerprints;
         List<X509Certificate> certificates = server == null || hasCa ? caCertificates : server.caCertificates;
         String token = server == null ? null : server.token;

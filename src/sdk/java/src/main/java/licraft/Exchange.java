@@ -20,9 +20,9 @@ final class Exchange {
     private final Settings settings;
     private final Store store;
     private final Http http;
+    private final Addresses addresses;
     private final CountDownLatch closed = new CountDownLatch(1);
     private volatile long timeout;
-    private int address;
     private int coldAttempts = 2;
     private long retryAfter;
 
@@ -33,6 +33,7 @@ final class Exchange {
         this.settings = settings;
         this.store = store;
         this.http = http;
+        addresses = new Addresses(settings);
         timeout = settings.timeout();
     }
 
@@ -68,6 +69,7 @@ final class Exchange {
         Json payload = body.with("protocol", 1, "nonce", UUID.randomUUID().toString());
         if (body.is("type", "renew-seats")) {
             store.updateLeases(next -> next.seatCounter++);
+            payload = payload.with("addresses", true);
             if (s.queue != null) payload = payload.with("wait", true);
             List<Json> idle = Idleness.entries(s, store.boot());
             if (!idle.isEmpty()) payload = payload.with("idle", idle);
@@ -145,7 +147,7 @@ final class Exchange {
             String hash = jws.payload().text("request");
             Json stub = store.get().files.stream().filter(f -> f.is("hash", hash)).findAny().orElse(null);
             Failure.require(stub != null, "its request is already answered, overtaken, or from another product");
-            return new Reply(accept(jws, stub), stub, null);
+            return new Reply(accept(jws, stub, null), stub, null);
         } catch (Failure | GeneralSecurityException | IllegalArgumentException e) {
             if (Input.isCutShort(file)) {
                 throw new LicenseException("invalid", "The file is incomplete. Copy the whole file again.", e);
@@ -159,10 +161,11 @@ final class Exchange {
         return settings.root() == null ? store.get().root : settings.root();
     }
 
-    /** Verifies an answer, and stores its time, its chain and its TLS CA. */
-    private Answer accept(Jws jws, Json stub) throws Failure, GeneralSecurityException, LicenseException {
+    /** Verifies an answer, and stores its time, its chain, its TLS CA and its addresses. A file has no URL. */
+    private Answer accept(Jws jws, Json stub, URI url) throws Failure, GeneralSecurityException, LicenseException {
         long steady = store.steady();
         Answer answer = Answer.verify(jws, stub, store.get(), root());
+        if (url != null) addresses.requireCurrentData(store.get(), answer.body(), timeout);
         long time = answer.body().number("time");
         long written = Math.min(steady, stub.number("written", steady));
         store.update(s -> {
@@ -173,8 +176,17 @@ final class Exchange {
             s.root = Answer.rootOf(answer.chain());
             if (s.account == null || s.account.equals(answer.account())) s.chain = answer.chain();
             settings.ca().learn(s, answer.body());
+            if (url != null) s.addresses = addresses.learn(s, url, answer.body());
         });
         warnOfIgnored(answer);
+        return answer;
+    }
+
+    private Answer acceptRenewal(Jws jws, Json stub, String seatKey, URI url) throws Failure, LicenseException {
+        Answer answer = Answer.verifyRenewal(jws, stub, seatKey);
+        addresses.requireCurrentData(store.get(), answer.body(), timeout);
+        Json learned = addresses.learn(store.get(), url, answer.body());
+        if (!learned.equals(store.get().addresses)) store.update(s -> s.addresses = learned);
         return answer;
     }
 
@@ -197,7 +209,8 @@ final class Exchange {
         retryAfter = 0;
         long sent = store.boot();
         Tls tls = settings.ca().trusted(store.get());
-        var response = http.post(url, request.json().bytes(), tls, forTime ? store.get().newest : store.now(), forTime);
+        long time = forTime ? store.get().newest : store.now();
+        var response = http.post(url, request.json().bytes(), tls, time, forTime, addresses.hasOthers(store.get()));
         store.step();
         String seconds = response.header("retry-after");
         if (seconds.matches("\\d{1,9}")) retryAfter = Long.parseLong(seconds) * 1000;
@@ -205,17 +218,20 @@ final class Exchange {
             Answer answer;
             if (response.hasType("application/jose+json")) {
                 var jws = new Jws(Json.parse(response.body()));
-                answer = renewal ? Answer.verifyRenewal(jws, stub, seatKey) : accept(jws, stub);
+                answer = renewal ? acceptRenewal(jws, stub, seatKey, url) : accept(jws, stub, url);
             } else {
                 Failure.require(response.hasType("application/problem+json"),
                         "something that is no license server has answered with status " + response.status());
                 Json problem = Json.parse(response.body());
                 retryAfter = problem.number("retry_after_ms", retryAfter);
                 answer = Answer.problem(problem);
+                addresses.takeHints(problem);
             }
             if (answer.refused() && (response.status() >= 500 || response.status() == 429 && !renewal)) {
                 String text = answer.body().text("code") + ": " + answer.body().text("detail", "try later");
-                throw new Failure(Failure.Kind.NO_ANSWER, text, null);
+                if (response.status() == 429) throw new Failure(Failure.Kind.BUSY, text, null);
+                boolean isElsewhere = answer.refused("standby") || answer.refused("unavailable");
+                throw new Failure(isElsewhere ? Failure.Kind.NO_ANSWER : Failure.Kind.SERVER_ERROR, text, null);
             }
             return new Reply(answer, stub, sent);
         } catch (GeneralSecurityException | IllegalArgumentException e) {
@@ -226,11 +242,11 @@ final class Exchange {
     private final class Round {
         private final Json body;
         private final Json key;
-        private final List<URI> urls = settings.urls();
         private final Map<URI, String> reasons = new LinkedHashMap<>();
         private final Set<URI> untrusted = new HashSet<>();
         private final long longestPause;
         private long deadline;
+        private long quietUntil;
         private boolean needsTime;
         private boolean askedTime;
         private int skews;
@@ -255,8 +271,9 @@ final class Exchange {
                 // The first attempts mostly load classes. They do not shorten the round, unless they time out.
                 boolean cold = coldAttempts > 0;
                 if (cold) coldAttempts--;
+                URI url = addresses.all(store.get()).get(0);
                 try {
-                    Reply reply = attempt(urls.get(address), needsTime ? timeRequest() : body, key);
+                    Reply reply = attempt(url, needsTime ? timeRequest() : body, key);
                     if (endsWith(reply.answer())) return reply;
                 } catch (Failure e) {
                     failure = e;
@@ -264,7 +281,7 @@ final class Exchange {
                 if (cold && (failure == null || failure.kind != Failure.Kind.TIMEOUT)) {
                     deadline += SystemClocks.awake() - start;
                 }
-                if (failure != null) recover(failure);
+                if (failure != null) recover(url, failure);
             }
         }
 
@@ -285,7 +302,7 @@ final class Exchange {
         }
 
         /** Prepares the next attempt, or ends the round. */
-        private void recover(Failure failure) throws LicenseException, InterruptedException {
+        private void recover(URI url, Failure failure) throws LicenseException, InterruptedException {
             store.step();
             if (failure.kind == Failure.Kind.STALE_CONNECTION) return;
             if (failure.kind == Failure.Kind.TLS_DATES && !needsTime && !askedTime) {
@@ -294,20 +311,29 @@ final class Exchange {
             }
             needsTime &= body.has("token");
             askedTime = false;
-            URI url = urls.get(address);
-            address = (address + 1) % urls.size();
+            // A busy server is the right one.
+            boolean hasUntried = failure.kind != Failure.Kind.BUSY && addresses.next(store.get(), url);
+            List<URI> urls = addresses.all(store.get());
             reasons.put(url, url + ": " + failure.getMessage());
             String why = String.join("; ", reasons.values());
             if (failure.kind == Failure.Kind.UNTRUSTED) {
                 untrusted.add(url);
-                if (!untrusted.containsAll(urls)) return;
+            } else {
+                untrusted.remove(url);
+            }
+            if (untrusted.containsAll(urls)) {
                 throw new LicenseException("untrusted", "The server is not the expected one (" + why
                         + "). Check the address, the TLS authority and the vendor root.", failure);
             }
-            untrusted.remove(url);
-            long pause = Math.min(longestPause, Math.max(retryAfter, Schedule.pause(100, 10_000, pauses++)));
+            quietUntil = Math.max(quietUntil, SystemClocks.awake() + retryAfter);
+            long pause = 0;
+            // After an error of the server, the next address may lead to the same node.
+            if (!hasUntried || failure.kind == Failure.Kind.SERVER_ERROR) {
+                long backoff = Schedule.pause(100, 10_000, pauses++);
+                pause = Math.min(longestPause, Math.max(quietUntil - SystemClocks.awake(), backoff));
+            }
             // Even in a short round, each address has one attempt.
-            boolean untried = !reasons.containsKey(urls.get(address)) && pause < timeout;
+            boolean untried = !reasons.containsKey(urls.get(0)) && pause < timeout;
             if (SystemClocks.awake() + pause >= deadline && !untried) {
                 throw new LicenseException("unreachable", "The license server gave no usable answer (" + why
                         + "). Check the server and the network, or try later.", failure);

@@ -4,7 +4,8 @@ package licraft;
 final class Failure extends Exception {
     private static final long serialVersionUID = 1;
 
-    enum Kind { NO_ANSWER, TIMEOUT, STALE_CONNECTION, TLS_DATES, UNTRUSTED }
+    /** BUSY and SERVER_ERROR come from the active node. */
+    enum Kind { NO_ANSWER, TIMEOUT, STALE_CONNECTION, TLS_DATES, UNTRUSTED, BUSY, SERVER_ERROR }
 
     final Kind kind;
 

@@ -31,6 +31,8 @@ import javax.net.ssl.SSLSocketFactory;
 final class Http {
     static final int MAX_BODY = 4 << 20;
     private static final int WAIT = 2_000;
+    /** For the first connection to one of several addresses. A server that is farther away gets WAIT next time. */
+    private static final int FIRST_TRY = 400;
     /** Before its response to CONNECT, a proxy looks up the server and connects to it. */
     private static final int TUNNEL_WAIT = 4_000;
     private static final int TOTAL = 10_000;
@@ -55,14 +57,14 @@ final class Http {
     }
 
     /** One attempt. It has its own thread, because name lookups and sockets know no interrupt and no deadline. */
-    Response post(URI url, byte[] body, Tls tls, long time, boolean forTime)
+    Response post(URI url, byte[] body, Tls tls, long time, boolean forTime, boolean hasOthers)
             throws Failure, LicenseException, InterruptedException {
         Connection old = kept;
         boolean reuse = old != null && !forTime && old.isUsable(url, time);
         if (old != null && !reuse) old.end();
         Connection connection = reuse ? old : new Connection(url, tls.new Check(time, forTime));
         connection.wasForTime = forTime;
-        var task = new FutureTask<>(() -> connection.post(body));
+        var task = new FutureTask<>(() -> connection.post(body, hasOthers ? FIRST_TRY : WAIT));
         kept = connection;
         running = task;
         boolean keep = false;
@@ -126,13 +128,13 @@ final class Http {
             return !ended && url.equals(target) && (!wasForTime || check.passesAt(time));
         }
 
-        Response post(byte[] body) throws IOException, LicenseException {
+        Response post(byte[] body, int connectWait) throws IOException, LicenseException {
             int port = url.getPort() < 0 ? 443 : url.getPort();
             String host = url.getHost() + ":" + port;
             if (socket == null) {
                 URI proxy = proxies.forHost(url.getHost());
                 long begun = SystemClocks.awake();
-                if (proxy == null) connect(url.getHost(), port);
+                if (proxy == null) connect(url.getHost(), port, connectWait);
                 else tunnel(proxy, host);
                 long connected = SystemClocks.awake();
                 handshake(port);
@@ -153,13 +155,13 @@ final class Http {
             return read(in);
         }
 
-        private void connect(String host, int port) throws IOException {
+        private void connect(String host, int port, int wait) throws IOException {
             IOException last = null;
             for (InetAddress address : InetAddress.getAllByName(host)) {
                 plain = new Socket(Proxy.NO_PROXY);
                 try {
                     if (ended) throw new IOException("the attempt is over");
-                    plain.connect(new InetSocketAddress(address, port), WAIT);
+                    plain.connect(new InetSocketAddress(address, port), wait);
                     plain.setTcpNoDelay(true);
                     // This limits each wait for the other side. The work of a cold JVM does not count.
                     plain.setSoTimeout(WAIT);
@@ -174,7 +176,7 @@ final class Http {
         }
 
         private void tunnel(URI proxy, String host) throws IOException, LicenseException {
-            connect(proxy.getHost(), proxy.getPort() < 0 ? 80 : proxy.getPort());
+            connect(proxy.getHost(), proxy.getPort() < 0 ? 80 : proxy.getPort(), WAIT);
             String login = proxy.getUserInfo() == null ? ""
                     : "Proxy-Authorization: Basic " + Crypto.base64(proxy.getUserInfo().getBytes(UTF_8)) + "\r\n";
             plain.getOutputStream().write(

@@ -30,6 +30,7 @@ final class State {
     String account; // the same
     List<String> chain;
     Json server; // of the connection string at the last response: {hosts, ca}
+    Json addresses; // what responses have said about them; see Addresses
     Json learnedCa; // {setting, trusted}; empty while the setting itself is trusted
 
     Json registration; // the "registered" answer, with the newest certificate
@@ -98,6 +99,7 @@ final class State {
         account = j.text("account", null);
         chain = j.list("chain", String.class);
         server = j.object("server");
+        addresses = j.object("addresses");
         learnedCa = j.object("learned_ca");
         registration = j.object("registration");
         registeredWith = j.text("registered_with", null);
@@ -130,7 +132,7 @@ final class State {
                 "ask_again", askAgain, "limit", limit, "records", records, "records_udi", recordsUdi,
                 "sequence", sequence, "reported", reported, "report_at", reportAt, "signed", signed, "told", told,
                 "returned", returned, "serial", serial, "registered_with", registeredWith, "server", server,
-                "login", login, "never_had_host", neverHadHost, "learned_ca", learnedCa);
+                "login", login, "never_had_host", neverHadHost, "learned_ca", learnedCa, "addresses", addresses);
     }
 
     State copy() {

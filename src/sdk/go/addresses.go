@@ -1,0 +1,149 @@
+package licraft
+
+// The addresses of the server: those that the operator gave, those that the server has named, and which one is next.
+// The operator's addresses are never dropped. They are the way back when all learned ones have changed.
+
+import (
+	"errors"
+	"reflect"
+)
+
+const (
+	// A server names at most 12. More would only prolong each outage.
+	maxAddresses = 32
+	// A failover of the real cluster takes less. After that, the older data may be all that the site has left.
+	passOverOldData = 5 * second
+)
+
+var errOldData = errors.New("it has older data than another node of this server")
+
+// whereabouts are the fields of a response that say where the server is.
+type whereabouts struct {
+	Addresses  []string // Each as HOST or HOST:PORT.
+	Generation int64    // Grows when the nodes of the cluster change.
+}
+
+// learnedAddresses is what the responses have said about the server with the URLs in Given and one of the CAs.
+type learnedAddresses struct {
+	Given, URLs []string
+	CAs         []fingerprint
+	Generation  int64
+	LastUsed    string // A new process starts there.
+}
+
+// search is the search for an address that serves. It ends with a trusted response.
+type search struct {
+	current    string
+	tried      []string // The URLs that have failed in this pass through all of them.
+	hints      []string // From a node that does not serve. They are not signed, so they are not stored.
+	isRepeated bool     // This is not the first pass.
+	oldDataAt  *int64   // The uptime of the first response with older data.
+}
+
+func urlOf(address string) string { return "https://" + address + "/SmartTransport" }
+
+func urlsOf(addresses []string) (urls []string) {
+	for _, address := range addresses {
+		if hostAndPort.MatchString(address) && len(urls) < maxAddresses {
+			if _, err := parseServer(urlOf(address)); err == nil {
+				urls = append(urls, urlOf(address))
+			}
+		}
+	}
+	return urls
+}
+
+func contains(list []string, wanted string) bool {
+	for _, each := range list {
+		if each == wanted {
+			return true
+		}
+	}
+	return false
+}
+
+// union keeps the order, and the first of equal texts.
+func union(lists ...[]string) (all []string) {
+	for _, list := range lists {
+		for _, each := range list {
+			if !contains(all, each) {
+				all = append(all, each)
+			}
+		}
+	}
+	return all
+}
+
+func (trusted anchors) hasAny(fingerprints []fingerprint) bool {
+	for _, each := range fingerprints {
+		if _, found := trusted[each]; found {
+			return true
+		}
+	}
+	return false
+}
+
+// learned is empty if the operator has named another server since.
+func (a *Agent) learned() learnedAddresses {
+	stored := a.state.Addresses
+	if stored == nil || len(stored.Given) == 0 || !a.ca.hasAny(stored.CAs) || len(union(a.givenURLs, stored.Given)) > len(a.givenURLs) {
+		return learnedAddresses{}
+	}
+	learned := *stored
+	if stored.Given[0] != a.givenURLs[0] {
+		learned.LastUsed = ""
+	}
+	return learned
+}
+
+// urls are in the order in which they are tried. The first one is that of the next attempt.
+func (a *Agent) urls() []string {
+	learned := a.learned()
+	first := a.search.current
+	if first == "" {
+		first = learned.LastUsed
+	}
+	if first == "" {
+		first = a.givenURLs[0]
+	}
+	return union([]string{first}, a.search.hints, learned.URLs, a.givenURLs)
+}
+
+// nextURL moves on. It returns false if all URLs have been tried, so that a new pass begins.
+func (a *Agent) nextURL() bool {
+	a.search.tried = append(a.search.tried, a.server.url)
+	for _, url := range a.urls() {
+		if !contains(a.search.tried, url) {
+			a.search.current = url
+			return true
+		}
+	}
+	a.search.current, a.search.tried, a.search.isRepeated = "", nil, true
+	return false
+}
+
+// passesOver says whether to try the other addresses first, because the response comes from an old copy of the server.
+func (a *Agent) passesOver(response whereabouts) bool {
+	if response.Generation >= a.learned().Generation || len(a.urls()) < 2 {
+		return false
+	}
+	a.tick()
+	if a.search.oldDataAt == nil {
+		now := a.uptime
+		a.search.oldDataAt = &now
+	}
+	return a.uptime-*a.search.oldDataAt < least(passOverOldData, a.config.Timeout.Milliseconds()/2)
+}
+
+// learnAddresses takes the fields of a trusted response, and returns whether the state has changed.
+func (a *Agent) learnAddresses(response whereabouts) bool {
+	urls := urlsOf(response.Addresses)
+	if urls == nil {
+		urls = a.learned().URLs
+	}
+	cas := anchorsOf(append(a.ca.fingerprints(), a.trustedCAs().fingerprints()...)).fingerprints()
+	learned := &learnedAddresses{Given: a.givenURLs, URLs: urls, CAs: cas, Generation: response.Generation, LastUsed: a.server.url}
+	hasChanged := !reflect.DeepEqual(learned, a.state.Addresses)
+	a.state.Addresses, a.search = learned, search{}
+	return hasChanged
+}
