@@ -75,6 +75,27 @@ impl Drop for Port {
     }
 }
 
+/// A port that drops each connection attempt, as a host does that is off.
+pub(crate) struct DeadPort {
+    address: SocketAddr,
+    /// The listener accepts nothing, and these connections fill its backlog.
+    _open: (TcpListener, Vec<TcpStream>),
+}
+
+impl DeadPort {
+    pub fn open() -> Result<Self> {
+        let listener = TcpListener::bind("127.0.0.1:0")?;
+        rustix::net::listen(&listener, 0)?;
+        let address = listener.local_addr()?;
+        let connect = || TcpStream::connect_timeout(&address, Duration::from_millis(100)).ok();
+        Ok(Self { address, _open: (listener, std::iter::from_fn(connect).take(8).collect()) })
+    }
+
+    pub fn url(&self) -> String {
+        format!("https://{}/SmartTransport", self.address)
+    }
+}
+
 fn serve(mut stream: TcpStream, tls: &ServerTls, inbox: &Sender<Heard>) -> Result<()> {
     let (from, to, mut first) = (stream.peer_addr()?, stream.local_addr()?, [0]);
     stream.set_nodelay(true)?;

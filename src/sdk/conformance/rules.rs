@@ -1,5 +1,6 @@
 //! All rules. [`Run`] also checks each request: its form, its signature, its nonce and its number.
 
+mod addresses;
 mod calls;
 mod checkout;
 mod claims;
@@ -39,6 +40,7 @@ pub fn rules() -> Vec<Rule> {
         requests::RULES,
         trust::RULES,
         rotation::RULES,
+        addresses::RULES,
         time::RULES,
         models::RULES,
         terms::RULES,

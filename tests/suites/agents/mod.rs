@@ -86,7 +86,8 @@ fn conforms(driver: &str) {
 }
 
 /// The rules that use each setting and each function of a binding.
-const BINDING_RULES: &str = "basics,calls,checkout,errors,files,jobs,proxy,queue,borrow.date,clock.hours,copies.link,\
+const BINDING_RULES: &str = "addresses.learned,addresses.standby,basics,calls,checkout,errors,files,jobs,proxy,queue,\
+    borrow.date,clock.hours,copies.link,environment.addresses,\
     disk.read-only,inherit.use,processes,proofs.required,reports.keep,seats.key,seats.reboot,terms.valid-until,\
     terms.version,environment.foreign,environment.proxy,identity.private,idle.job";
 
