@@ -10,8 +10,8 @@ use clap::builder::NonEmptyStringValueParser;
 use clap::{ArgGroup, Subcommand};
 use license::TOKEN_USES;
 use proto::admin::{
-    CreateTokenReply, CreateTokenRequest, ExtendTokenRequest, ListTokensRequest, TokenLimitsClient, TokenRef,
-    TokensClient, VirtualAccountRef,
+    CreateTokenReply, CreateTokenRequest, ExtendTokenRequest, ListTokensRequest, Token, TokenLimitsClient, TokenRef,
+    TokenStatus, TokensClient, VirtualAccountRef,
 };
 use std::process::ExitCode;
 
@@ -42,7 +42,7 @@ enum Verb {
     List {
         #[command(flatten)]
         place: Place,
-        /// Also show the tokens themselves.
+        /// Also show the tokens themselves, and their connection strings with the current addresses.
         #[arg(long)]
         reveal: bool,
     },
@@ -135,7 +135,13 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
             let asked = ListTokensRequest { account, virtual_account, reveal, ..Default::default() };
             let reply = context.call(asked, TokensClient::list).await?;
             let columns = if reveal { COLUMNS } else { &COLUMNS[..COLUMNS.len() - 1] };
-            context.list("tokens", &reply.tokens, &[columns, &["ephemeral", "user", "group"]].concat());
+            let is_table = context.format == Format::Table;
+            let strings: &[&str] = if reveal && !is_table { &["connection"] } else { &[] };
+            context.list("tokens", &reply.tokens, &[columns, &["ephemeral", "user", "group"], strings].concat());
+            if is_table {
+                // A table would cut or wrap them.
+                reply.tokens.iter().for_each(print_connection);
+            }
         }
         Verb::Extend(ExtendArgs { id, expires_days, no_expiry, max_uses, .. }) => {
             let request = ExtendTokenRequest { id, expires_days, no_expiry, max_uses, ..Default::default() };
@@ -151,6 +157,14 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
         }
     }
     Ok(ExitCode::SUCCESS)
+}
+
+fn print_connection(token: &Token) {
+    if let (TokenStatus::Active, Some(variable), Some(connection)) =
+        (token.status(), &token.variable, &token.connection)
+    {
+        put(&format!("\nConnection string of token {}:\n{variable}={connection}\n", token.id));
+    }
 }
 
 async fn create(args: CreateArgs, context: &Context) -> Result<(), CliError> {

@@ -8,8 +8,8 @@ use net::{AdminError, Kind};
 use pki::registration::RegistrationCode;
 use proto::admin::{
     Account, AccountRef, AccountStatus, AccountsClient, AddVendorRequest, CreateTokenReply, CreateTokenRequest,
-    ListAccountsRequest, ListVendorsRequest, RequestAccountRequest, ScheduleRequest, SyncClient, SyncEvery, TokenRef,
-    TokenStatus, TokensClient, Vendor, VendorsClient,
+    ListAccountsRequest, ListTokensRequest, ListVendorsRequest, RequestAccountRequest, ScheduleRequest, SyncClient,
+    SyncEvery, Token, TokenStatus, TokensClient, Vendor, VendorsClient,
 };
 
 type Result<T> = std::result::Result<T, AdminError>;
@@ -189,13 +189,12 @@ impl Cluster {
         Ok(())
     }
 
-    /// Whether products can still register with this token.
-    pub(crate) async fn has_active_token(&self, account: &Account, id: u64) -> Result<bool> {
-        match call!(self, TokensClient::show, TokenRef { id, account: format!("id:{}", account.id) }).await {
-            Ok(token) => Ok(token.status() == TokenStatus::Active),
-            Err(error) if error.kind == Kind::NotFound => Ok(false),
-            Err(error) => Err(error),
-        }
+    /// The token with its present connection string, if products can still register with it.
+    pub(crate) async fn active_token(&self, account: &Account, id: u64) -> Result<Option<Token>> {
+        let request =
+            ListTokensRequest { account: format!("id:{}", account.id), id, reveal: true, ..Default::default() };
+        let tokens = call!(self, TokensClient::list, request).await?.tokens;
+        Ok(tokens.into_iter().find(|token| token.id == id && token.status() == TokenStatus::Active))
     }
 
     pub(crate) async fn create_token(&self, account: &Account) -> Result<CreateTokenReply> {

@@ -201,12 +201,16 @@ pub fn remove_cluster(snapshot: &Snapshot, change: &mut Change) -> Result<String
         .into())
 }
 
-/// The stored connection string of a virtual account, with its text.
-pub fn hosted_connection(snapshot: &Snapshot, account: &VirtualAccount) -> Result<Option<(HostedConnection, String)>> {
+/// The token of a virtual account, with the text of its connection string if that is stored.
+pub fn hosted_connection(
+    snapshot: &Snapshot,
+    account: &VirtualAccount,
+) -> Result<Option<(HostedConnection, Option<String>)>> {
     let stored = snapshot.get::<HostedConnection>(&HostedConnection::key(account.id))?;
     let Some(stored) = stored.filter(|stored| account.bound.as_ref() == Some(&stored.binding)) else { return Ok(None) };
-    let text = load_sealer(snapshot)?.open(HostedConnection::CONTEXT, &stored.connection)?;
-    Ok(Some((stored, String::from_utf8_lossy(&text).into_owned())))
+    let Some(sealed) = &stored.connection else { return Ok(Some((stored, None))) };
+    let text = load_sealer(snapshot)?.open(HostedConnection::CONTEXT, sealed)?;
+    Ok(Some((stored, Some(String::from_utf8_lossy(&text).into_owned()))))
 }
 
 /// Records that the cluster serves this virtual account, and hands out the connection string of this token.
@@ -214,6 +218,7 @@ pub fn save_connection(
     snapshot: &Snapshot,
     virtual_account_id: u64,
     (token_id, hosted): (u64, &Hosted),
+    keeps_string: bool,
     change: &mut Change,
 ) -> Result<()> {
     let gone = || refused(RefusalReason::InUse, "the virtual account has changed meanwhile; repeat the request");
@@ -225,7 +230,8 @@ pub fn save_connection(
         // Until now, a sale did not count as one for the cluster.
         change.redeliver(&account);
     }
-    let connection = load_sealer(snapshot)?.seal(HostedConnection::CONTEXT, hosted.connection.as_bytes());
+    let sealer = load_sealer(snapshot)?;
+    let connection = keeps_string.then(|| sealer.seal(HostedConnection::CONTEXT, hosted.connection.as_bytes()));
     let stored = HostedConnection { binding, token_id, connection, variable: hosted.variable.clone() };
     change.batch.put(&HostedConnection::key(account.id), &stored);
     change.audit("hosting-add", &format!("{}/{}: token {token_id}", account.smart_account, account.name));

@@ -113,15 +113,18 @@ async fn host(shared: &Shared, caller: &Caller, site: Site) -> Result<Hosted, Pr
         virtual_account,
         account: account.name.clone(),
     };
-    if let Some((stored, connection)) = stored
-        && cluster.has_active_token(&account, stored.token_id).await.map_err(problem)?
+    if let Some((stored, stored_string)) = stored
+        && let Some(token) = cluster.active_token(&account, stored.token_id).await.map_err(problem)?
+        && let Some(connection) = token.connection.or(stored_string)
     {
-        return Ok(hosted(connection, stored.variable));
+        return Ok(hosted(connection, token.variable.unwrap_or(stored.variable)));
     }
     let token = cluster.create_token(&account).await.map_err(problem)?;
+    let shown_again = cluster.active_token(&account, token.id).await.map_err(problem)?;
+    let keeps_string = shown_again.is_none_or(|token| token.connection.is_none());
     let hosted = hosted(token.connection, token.variable);
     let saved = shared.change(&caller.actor, move |snapshot, change| {
-        save_connection(snapshot, id, (token.id, &hosted), change).map(|()| hosted)
+        save_connection(snapshot, id, (token.id, &hosted), keeps_string, change).map(|()| hosted)
     });
     saved.await
 }

@@ -15,8 +15,8 @@ pub fn group() -> Group {
         delete("/hosting", "Remove the hosting cluster", DONE).ask(Once, |()| HostingRequest::Remove),
         post("/hosting/customers", "Host a customer", "hosted:Hosted").body(Body::json::<Site>()).handle(Plain, add),
     ];
-    let about = "Customers without a server use your own cluster. Hosting a customer again returns the same connection \
-                 string. The status 502 means that the cluster has failed, and that you can repeat the call.";
+    let about = "Customers without a server use your own cluster. Hosting a customer again returns the current connection \
+                 string of the same token. The status 502 means that the cluster has failed, and that you can repeat the call.";
     Group { name: "Hosting", about, routes }
 }
 

@@ -47,12 +47,13 @@ impl PendingDelivery {
     }
 }
 
-/// The connection string of a hosted virtual account. The cluster shows it only when it creates the token.
+/// The token of a hosted virtual account.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct HostedConnection {
     pub binding: Binding,
     pub token_id: u64,
-    pub connection: Sealed,
+    /// Only from a cluster before release 0.7.0, which shows the string only when it creates the token.
+    pub connection: Option<Sealed>,
     pub variable: String,
 }
 

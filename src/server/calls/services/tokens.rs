@@ -3,8 +3,8 @@
 use super::{gone, page};
 use crate::service::{Call, Service};
 use crate::view::{View, account_name, vendor_name};
+use agent::ConnectionString;
 use agent::message::{PATHS, pins};
-use config::PRODUCT_PORT;
 use license::{
     Access, Account, Action, Command, Place, Reason, State, TOKEN_DAYS, TOKEN_USES, TokenId, VirtualAccount,
     VirtualAccountId,
@@ -14,7 +14,6 @@ use pki::seal::Sealer;
 use pki::{random, sha256};
 use proto::admin::*;
 use proto::time;
-use std::net::Ipv6Addr;
 use tonic::Request;
 
 impl proto::calls::Tokens for Service {
@@ -74,8 +73,14 @@ impl proto::calls::Tokens for Service {
         let (mut tokens, total) = page(tokens.map(|token| message(&state, token)), &asked)?;
         // After the search, because it must not find the text of tokens.
         if let Some(sealer) = sealer {
+            let mut connection = self.connection(&state);
             for row in &mut tokens {
-                row.token = state.token(TokenId(row.id)).map(|token| reveal(&sealer, token)).transpose()?;
+                let Some(token) = state.token(TokenId(row.id)) else { continue };
+                connection.token = reveal(&sealer, token)?;
+                connection.ephemeral = token.ephemeral;
+                row.token = Some(connection.token.clone());
+                row.connection = Some(connection.to_string());
+                row.variable = Some(variable(&state, token));
             }
         }
         Ok(ListTokensReply { tokens, total })
@@ -131,7 +136,7 @@ fn check_one_expiry(days: Option<u64>, no_expiry: bool) -> Result<(), AdminError
 
 /// The environment variable for a token's connection string. Products accept any suffix.
 fn variable(state: &State, token: &license::Token) -> String {
-    let plain = agent::ConnectionString::VARIABLE;
+    let plain = ConnectionString::VARIABLE;
     let account = state.virtual_account(token.va).and_then(|va| state.account(va.account));
     let Some((id, name)) = account.and_then(|account| Some((account.vendor, state.shown_vendor(account.id)?))) else {
         return plain.to_owned();
@@ -160,20 +165,21 @@ impl Service {
         let state = self.state();
         let made = state.token(id).ok_or_else(|| gone("token"))?;
         let (token, expires) = (reveal(sealer, made)?, time(made.expiry()));
-        let ca = pins(&self.trust_anchors(&state));
-        let url = self.product_url(&state);
+        let mut connection = self.connection(&state);
+        connection.token.clone_from(&token);
+        connection.ephemeral = made.ephemeral;
+        let ca = connection.ca.clone();
         let (verb, rest) =
             if made.ephemeral { ("run", " --license TAG=1 --wait -- COMMAND") } else { ("register", "") };
-        let register =
-            format!("LICRAFT_TOKEN={token} licraft agent {verb} --url {} --ca {ca}{rest}", input::shell::word(&url));
-        let connection = agent::ConnectionString::new(&url, &ca, &token, made.ephemeral).to_string();
+        let urls: String = connection.urls.iter().map(|url| format!(" --url {}", input::shell::word(url))).collect();
+        let register = format!("LICRAFT_TOKEN={token} licraft agent {verb}{urls} --ca {ca}{rest}");
         let fixes_holder = !made.user.is_empty() || made.group.is_some();
         Ok(CreateTokenReply {
             id: id.0,
-            connection,
+            connection: connection.to_string(),
             token,
             expires,
-            url,
+            url: self.product_url(&state),
             ca,
             register,
             ephemeral: made.ephemeral,
@@ -181,6 +187,19 @@ impl Service {
             variable: variable(&state, made),
             limits: made.limits(),
         })
+    }
+
+    /// A connection string without a token, with all present addresses.
+    fn connection(&self, state: &State) -> ConnectionString {
+        let mut connection =
+            ConnectionString::new(&self.product_url(state), &pins(&self.trust_anchors(state)), "", false);
+        for address in state.product_addresses(self.product_port()) {
+            let url = format!("https://{address}{}", PATHS[0]);
+            if !connection.urls.contains(&url) {
+                connection.urls.push(url);
+            }
+        }
+        connection
     }
 
     /// The URL for products, with the name in their certificate.
@@ -193,12 +212,8 @@ impl Service {
             return format!("https://{name}{}", PATHS[0]);
         }
         let host = std::iter::once(&settings.host_common_name).chain(&settings.vip).find(|host| !host.is_empty());
-        let host = host.map_or("ADDRESS", String::as_str);
-        let host = if host.parse::<Ipv6Addr>().is_ok() { format!("[{host}]") } else { host.to_owned() };
-        match self.product_port() {
-            PRODUCT_PORT => format!("https://{host}{}", PATHS[0]),
-            port => format!("https://{host}:{port}{}", PATHS[0]),
-        }
+        let address = license::Settings::address_of(host.map_or("ADDRESS", String::as_str), self.product_port());
+        format!("https://{address}{}", PATHS[0])
     }
 
     /// The root certificates at which the product port's chain ends.
@@ -257,6 +272,8 @@ fn message(state: &State, token: &license::Token) -> Token {
         created: time(token.created),
         created_by: token.created_by.clone(),
         token: None,
+        connection: None,
+        variable: None,
         ephemeral: token.ephemeral,
         user: token.user.clone(),
         group: token.group.and_then(|id| Some(state.allocation_group(id)?.name.clone())).unwrap_or_default(),

@@ -60,12 +60,7 @@ async fn create(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Answe
 
 /// Shows the token at once, without another URL, so that it is in no log and no browser history.
 pub fn created(state: &State, viewer: &Viewer, made: CreateTokenReply) -> Response {
-    let says = format!(
-        "{} It {}. The variable for its connection string is {}.",
-        tokens::KEEP_SECRET,
-        made.limits,
-        made.variable
-    );
+    let says = format!("{} The variable for it is {}. The token {}.", tokens::KEEP_SECRET, made.variable, made.limits);
     let values = vec![
         ("connection", "Connection string", made.connection),
         ("url", "Address for products", made.url),

@@ -25,7 +25,8 @@ use web::table::{Column, Row, Table, Verb, column, numbers};
 pub const HREF: &str = "/tokens";
 /// The parameter of a change that began on this page, and not on that of a virtual account.
 const FROM_LIST: (&str, &str) = ("back", "tokens");
-pub const KEEP_SECRET: &str = "Enter this on the product. Keep the token secret: any client that has it can register.";
+pub const KEEP_SECRET: &str =
+    "Enter the connection string on the product. Keep it secret: any client that has its token can register.";
 const NONE: &str = "No registration tokens. Create one to register products.";
 const COLUMNS: &[Column] = &[
     column("Description").by("description"),
@@ -214,17 +215,23 @@ pub async fn make_token(app: &App, viewer: &Viewer, id: u64, form: &Form) -> Res
 }
 
 async fn reveal(Of(app): Of<Arc<App>>, Path((id, token)): Path<(u64, u64)>, Posted { viewer, form }: Posted) -> Answer {
-    let text = async {
+    let found = async {
         let state = app.state();
         let (account, va) = find(&state, &viewer, id, Action::Look)?;
         let VirtualAccountRef { account, virtual_account } = named(account, va);
         let asked = ListTokensRequest { account, virtual_account, id: token, reveal: true, ..Default::default() };
         let found = Tokens::list(&app.context.service, viewer.request(&form, asked)).await?.tokens.pop();
-        found.and_then(|t| t.token).ok_or_else(|| AdminError::new(Kind::NotFound, "this token does not exist"))
+        found.ok_or_else(|| AdminError::new(Kind::NotFound, "this token does not exist"))
     };
-    let text = or_back(text.await, &origin(&viewer, id))?;
-    let shown =
-        Copies { title: "Registration token", says: KEEP_SECRET.to_owned(), values: vec![("token", "Token", text)] };
+    let found = or_back(found.await, &origin(&viewer, id))?;
+    let shown = Copies {
+        title: "Registration token",
+        says: format!("{KEEP_SECRET} The variable for it is {}.", found.variable()),
+        values: vec![
+            ("connection", "Connection string", found.connection().to_owned()),
+            ("token", "Token", found.token().to_owned()),
+        ],
+    };
     if is_from_list(&viewer) {
         list(&app, &viewer, Some(shown), Entered::default()).await
     } else {
