@@ -10,7 +10,8 @@ pub const DRAIN_TIMEOUT: Duration = Duration::from_millis(200);
 /// A transfer that fails, and the election after it, end within this many leases.
 const TRANSFER_LEASES: u32 = 4;
 
-/// Why leadership was not handed over. If this node still leads, it serves again.
+/// Why leadership was not handed over. This node serves again if it had not offered its leadership yet, or wins the
+/// next election.
 #[derive(Debug, thiserror::Error)]
 pub enum TransferError {
     #[error("this node is not the active one")]
@@ -81,6 +82,7 @@ impl Replica {
         let mut metrics = self.core.metrics();
         let term = metrics.borrow().current_term;
         self.core.transfer_to(node_id).await.map_err(TransferError::Raft)?;
+        self.guard.give_up_term(term);
         // If the successor does not take over, openraft starts an election here. So any voter may lead next.
         let elected =
             metrics.wait_for(|m| m.current_term > term && m.current_leader.is_some() || m.running_state.is_err());

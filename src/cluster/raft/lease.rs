@@ -7,7 +7,7 @@ use super::probing::{Outcome, Probe, Probing};
 use super::timing::Timing;
 use openraft::vote::RaftLeaderId as _;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 use store::LeaderId;
 use tokio::sync::{Notify, watch};
@@ -44,6 +44,8 @@ pub struct LeaseGuard {
     store: Arc<dyn StoreCheck>,
     draining: Arc<AtomicBool>,
     barred: Arc<AtomicBool>,
+    /// The last term whose leadership this node has offered to another one.
+    offered_term: Arc<AtomicU64>,
     held: watch::Sender<bool>,
     /// Wakes the role when one of these three has changed.
     pub(super) switched: Arc<Notify>,
@@ -67,6 +69,7 @@ impl LeaseGuard {
             store,
             draining: Arc::default(),
             barred: Arc::default(),
+            offered_term: Arc::default(),
             held: watch::Sender::default(),
             switched: Arc::default(),
             timing,
@@ -92,7 +95,10 @@ impl LeaseGuard {
 
     pub(super) fn serving(&self) -> Option<Leading> {
         let quiet = self.witness || self.draining() || self.barred() || self.is_held();
-        if quiet { None } else { self.leading() }
+        if quiet {
+            return None;
+        }
+        self.leading().filter(|leading| leading.leader.term != self.offered_term.load(Ordering::Acquire))
     }
 
     pub(super) fn leading(&self) -> Option<Leading> {
@@ -149,6 +155,12 @@ impl LeaseGuard {
     pub(super) fn drain(&self, on: bool) {
         self.draining.store(on, Ordering::Release);
         self.switched.notify_one();
+    }
+
+    /// Stops serving in `term`. openraft accepts no command after a transfer of the leadership, even if that has failed,
+    /// and the offer may still arrive.
+    pub(super) fn give_up_term(&self, term: u64) {
+        self.offered_term.store(term, Ordering::Release);
     }
 
     /// Stops serving permanently for this replica, because another epoch of the cluster has priority.

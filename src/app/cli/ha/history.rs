@@ -6,7 +6,7 @@ use super::super::output::{Row, cell, print_list, time};
 use proto::admin::{ClusterClient, HistoryRequest};
 use std::process::ExitCode;
 
-/// Show past failovers and switchovers, with their causes and downtime.
+/// Show past failovers, switchovers and other interruptions of the service, with their causes and downtime.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
   licraft ha history

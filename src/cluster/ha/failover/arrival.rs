@@ -3,9 +3,9 @@
 use crate::commands::internal;
 use crate::judge::{Facts, Member, Reach};
 use crate::member::LocalMember;
-use crate::observation::facts::look;
+use crate::observation::facts::{has_shared_address, look};
 use crate::probing::name_check;
-use crate::probing::probe::{FIRST_PROBE, connector, ready, ready_by_name, time_to_move};
+use crate::probing::probe::{FIRST_PROBE, connector, product_port, ready, ready_by_name, time_to_move};
 use config::{PRODUCT_PORT, split_port};
 use futures::stream::{FuturesUnordered, StreamExt};
 use license::Settings;
@@ -32,6 +32,8 @@ const LONGEST_STAGGER: Duration = Duration::from_millis(250);
 pub(super) enum Way {
     Address(SocketAddr),
     Balancer(String),
+    /// The next node's own address, in a cluster without a shared one.
+    Node(SocketAddr),
 }
 
 pub(super) enum Arrival {
@@ -47,6 +49,10 @@ pub(super) enum Arrival {
 impl Way {
     /// The way that this node can check after it has handed over to `target`. Call it before that.
     pub async fn find(local: &LocalMember, facts: &Facts, target: &Member, progress: &Progress) -> Option<Self> {
+        if !has_shared_address(local.state().settings()) {
+            let address = target.probing.as_ref().and_then(product_port)?;
+            return (facts.reach(target) == Reach::Reached).then_some(Self::Node(address));
+        }
         let Some(vip) = local.state().settings().vip.first().cloned() else { return balancer(local, progress).await };
         let address = SocketAddr::new(vip.parse().ok()?, local.config.https.product.port());
         can_check(local, facts, target).then_some(Self::Address(address))
@@ -55,7 +61,7 @@ impl Way {
     /// What has failed, and what to check.
     pub fn failure(&self, target: &str) -> (String, &'static str) {
         match self {
-            Self::Address(address) => {
+            Self::Address(address) | Self::Node(address) => {
                 (format!("{} port {} did not answer", address.ip(), address.port()), "the public network")
             }
             Self::Balancer(name) => {
@@ -69,7 +75,11 @@ impl Way {
         let is_seen = || !local.replica.serves() && answers_at_the_address(&look(&local.replica), target);
         let is_own = matches!(self, Self::Address(address) if stays_on_this_host(address.ip()));
         let patience = async {
-            let Self::Address(_) = self else { return tokio::time::sleep(BALANCER_PATIENCE).await };
+            match self {
+                Self::Balancer(_) => return tokio::time::sleep(BALANCER_PATIENCE).await,
+                Self::Node(_) => return tokio::time::sleep(GAP_PATIENCE).await,
+                Self::Address(_) => {}
+            }
             let facts = look(&local.replica);
             let holds = || {
                 let facts = look(&local.replica);
@@ -152,11 +162,14 @@ async fn clients_gap(local: &LocalMember, way: &Way, began: Instant) -> Result<O
     let connector = connector(&local.identity, &local.state()).map_err(internal)?;
     let step = match way {
         Way::Address(_) if local.hook_time().is_zero() => GAP_STEP,
+        Way::Node(_) => GAP_STEP,
         Way::Address(_) | Way::Balancer(_) => BALANCER_STEP,
     };
     let check = async || {
         let response = match way {
-            Way::Address(address) => timeout(GAP_PATIENCE / 2, ready(&connector, *address, None)).await,
+            Way::Address(address) | Way::Node(address) => {
+                timeout(GAP_PATIENCE / 2, ready(&connector, *address, None)).await
+            }
             Way::Balancer(name) => timeout(GAP_PATIENCE / 2, ready_by_name(&connector, name)).await,
         };
         matches!(response, Ok(Ok(true)))

@@ -135,6 +135,9 @@ impl<'a> Watcher<'a> {
         if trouble.is_none() && !this.leaves() {
             return;
         }
+        if trouble.is_some() && !this.leaves() && !self.is_still_due(successor).await {
+            return;
+        }
         if let (Some(local), Some(why)) = (self.local, &trouble) {
             probation.note_problem(local, facts, this, why).await;
         }
@@ -146,6 +149,16 @@ impl<'a> Watcher<'a> {
         if hand_over(self.replica, trouble, successor, released).await && is_automatic {
             self.brake.note_change();
         }
+    }
+
+    /// Whether `successor` answers now, and this node still has a problem. A hand-over cannot be taken back. If it began
+    /// while a switch restarts, it would interrupt the service once more when the network is back.
+    async fn is_still_due(&self, successor: &Member) -> bool {
+        let Some(info) = self.replica.membership().members().remove(&successor.id) else { return false };
+        let asked = tokio::time::timeout(self.replica.timing().lease(), self.replica.ask(successor.id, &info)).await;
+        let facts = look(self.replica);
+        let has_problem = facts.this().is_some_and(|this| this.trouble.is_some() || facts.unreached(this).is_some());
+        matches!(asked, Ok(Ok(_))) && has_problem
     }
 }
 

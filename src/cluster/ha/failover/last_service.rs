@@ -2,6 +2,7 @@
 
 use crate::judge::Facts;
 use license::Millis;
+use operations::CAUSE_UNREACHED;
 use raft::{Outcome, Target};
 use std::fs::File;
 use std::io;
@@ -14,13 +15,15 @@ use tokio::time::Instant;
 /// The modification time of this file in the data directory carries the time over a restart or a promotion. It is
 /// never synced, because a time that is too old only makes the history less precise.
 const FILE: &str = "last-service";
+/// A cause in the history.
+const NO_QUORUM: &str = "it had no quorum";
 
 /// The evidence of this run of the replica, and that of the run before.
 #[derive(Default)]
 pub(super) struct LastService {
     at: watch::Sender<Option<Instant>>,
-    /// Whether the active node serves nobody, so that its signs of life do not count.
-    is_impaired: bool,
+    /// Why the active node serves nobody, so that its signs of life do not count.
+    impairment: Option<&'static str>,
     /// Since when probes of the virtual IP are overdue. The active node may hand over before this one sees them fail.
     wavers_since: Option<Instant>,
     before_start: Option<Millis>,
@@ -46,9 +49,12 @@ impl LastService {
     }
 
     /// `sign` is the last sign of life of the node that is active, or that was active last.
-    pub fn observe(&mut self, facts: &Facts, sign: Option<Instant>) {
+    pub fn observe(&mut self, facts: &Facts, has_vip: bool, sign: Option<Instant>) {
         if let Some(active) = facts.active_member() {
-            self.is_impaired = facts.stands_still() || facts.unreached(active).is_some();
+            let lacks_vip = has_vip && active.trouble.is_some() && active.report().is_some_and(|own| !own.holds_vip);
+            let is_unreached = lacks_vip || facts.unreached(active).is_some();
+            self.impairment =
+                if facts.stands_still() { Some(NO_QUORUM) } else { is_unreached.then_some(CAUSE_UNREACHED) };
             // It takes seconds to confirm a failed probe, and the interruption would have begun by now.
             if facts.seen(active, Target::VirtualAddress) == Some(Outcome::Wavers) {
                 self.wavers_since.get_or_insert_with(Instant::now);
@@ -59,16 +65,21 @@ impl LastService {
         self.note(sign);
     }
 
+    /// Why the active node serves nobody, and since when.
+    pub fn impairment(&self) -> Option<(&'static str, Instant)> {
+        self.impairment.zip(*self.at.borrow())
+    }
+
     pub fn note(&mut self, sign: Option<Instant>) {
         let is_doubtful = self.wavers_since.is_some_and(|since| sign > Some(since));
-        if !self.is_impaired && !is_doubtful && sign > *self.at.borrow() {
+        if self.impairment.is_none() && !is_doubtful && sign > *self.at.borrow() {
             self.at.send_replace(sign);
         }
     }
 
     /// Ends the interruption, and returns its length. `since_last_change` is its upper limit after a start.
     pub fn resume(&mut self, since_last_change: Duration) -> Duration {
-        self.is_impaired = false;
+        self.impairment = None;
         self.wavers_since = None;
         match (self.at.send_replace(Some(Instant::now())), self.before_start) {
             (Some(at), _) => at.elapsed(),

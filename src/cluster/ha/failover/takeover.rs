@@ -1,4 +1,5 @@
-//! Records each time that this node becomes active: why, and how long no node has served.
+//! Records each gap in the service that this node ends: why it came about, and how long no node has served. Most end
+//! with a change of the role, but a node can also be paused or unreachable, and stay active.
 
 use super::last_service::LastService;
 use super::signs::{Evidence, Signs};
@@ -6,6 +7,7 @@ use crate::epoch::Life;
 use crate::member::LocalMember;
 use crate::observation::facts::{active_node, look, whole_ms};
 use license::{Command, Millis, UPKEEP};
+use operations::CAUSE_PAUSED;
 use pki::random;
 use raft::{Pace, Replica, Role};
 use std::sync::Arc;
@@ -18,6 +20,10 @@ use vip::Holding;
 
 /// The wait before a take-over that could not be recorded is tried again.
 const RECORD_AGAIN: Duration = Duration::from_secs(1);
+/// The active node looks this often whether it still runs, which is the precision of a pause in the history.
+const TICK: Duration = Duration::from_millis(300);
+/// A shorter gap without a change of the role is taken for load.
+const SHORTEST_GAP: Duration = Duration::from_secs(1);
 /// A shorter wait for the virtual IP is not worth a second command.
 const SLOW_RAISE: Duration = Duration::from_millis(100);
 /// After this time, the node has reported its problem with the virtual IP and handed over.
@@ -69,26 +75,41 @@ async fn follow_roles(
     // The node that was active last.
     let mut before = None;
     let mut signs = Signs::default();
+    let mut looked = Instant::now();
+    let mut unrecorded = Unrecorded::default();
     loop {
         let role = roles.borrow_and_update().clone();
         let term = role.term;
-        let active = role.role == Role::Active;
+        let last_look = std::mem::replace(&mut looked, Instant::now());
+        let was_paused = was_active && looked - last_look >= SHORTEST_GAP;
+        // After a pause, the role may be as old as the last look.
+        let active = role.role == Role::Active && (!was_paused || replica.serves());
         let sign = match (was_active, active) {
-            (true, true) => Some(Instant::now()),
+            (true, true) => Some(looked),
             (true, false) => {
                 signs.stop_serving(&Evidence::of(replica, None));
-                Some(last_grant(replica))
+                Some(if was_paused { last_look } else { last_grant(replica) })
             }
             (false, _) => signs.last(&Evidence::of(replica, before)),
         };
+        let impairment = last_service.impairment();
         match was_active == active {
-            true => last_service.observe(&look(replica), sign),
+            true => last_service.observe(&look(replica), !replica.ledger().state().settings().vip.is_empty(), sign),
             false => last_service.note(sign),
+        }
+        while records.try_join_next().is_some() {}
+        if was_active && active && last_service.impairment().is_none() {
+            let gap = impairment.or(was_paused.then_some((CAUSE_PAUSED, last_look)));
+            if let Some((cause, since)) = gap.filter(|(_, since)| looked - *since >= SHORTEST_GAP) {
+                last_service.resume(Duration::ZERO);
+                let gap_ms = unrecorded.extend(replica, whole_ms(looked - since));
+                records.spawn(record_interruption(replica.clone(), cause, term, gap_ms));
+            }
         }
         if was_active && !active {
             let why = if replica.status().draining { "hand-over" } else { "lease-lost" };
             metrics.lost_address(why);
-            lost = Some(why);
+            lost = Some(if was_paused { CAUSE_PAUSED } else { why });
         }
         if active && (led_term != Some(term) || lost.is_some()) {
             let same = lost.take().filter(|_| led_term == Some(term));
@@ -100,19 +121,48 @@ async fn follow_roles(
                 None => Cause::seen(replica, before, term, same),
             };
             metrics.became_active(word);
-            let gap_ms = gap_ms(replica, &mut last_service, sign, started, term);
+            let gap_ms = unrecorded.extend(replica, gap_ms(replica, &mut last_service, sign, started, term));
             let command = Command::Resume { node_id: replica.options().node_id, term, cause, planned, gap_ms };
-            while records.try_join_next().is_some() {}
             // The command `ha switchover` measures its interruption itself.
             let holding = (word != "hand-over" && gap_ms > 0).then(|| holding.clone());
             records.spawn(record_takeover(replica.clone(), command, term, gap_ms, holding));
         }
         was_active = active;
         before = active_node(replica, active, role.leader).or(before);
+        let tick = (role.role == Role::Active).then(|| (looked + TICK).into_std());
         tokio::select! {
             changed = roles.changed() => if changed.is_err() { return },
-            () = changes.next() => {}
+            () = changes.next_or(tick) => {}
         }
+    }
+}
+
+/// The last gap that this node has tried to record: its start, and the newest row of the history at that time.
+#[derive(Default)]
+struct Unrecorded(Option<(Instant, Option<Millis>)>);
+
+impl Unrecorded {
+    /// Returns the gap that ends now. If the last one has not reached the history, nothing was committed since, so
+    /// the service has not really returned in between.
+    fn extend(&mut self, replica: &Replica, gap_ms: u64) -> u64 {
+        let newest = replica.ledger().state().role_changes().last().map(|change| change.at);
+        let gap_ms = match self.0 {
+            Some((began, known)) if known == newest && gap_ms > 0 => gap_ms.max(whole_ms(began.elapsed())),
+            _ => gap_ms,
+        };
+        let began = Instant::now().checked_sub(Duration::from_millis(gap_ms));
+        // An older data version records no interruption, so its absence would prove nothing.
+        self.0 = if replica.ledger().state().has_interruptions() { began.map(|began| (began, newest)) } else { None };
+        gap_ms
+    }
+}
+
+async fn record_interruption(replica: Arc<Replica>, cause: &str, term: u64, gap_ms: u64) {
+    tracing::warn!(cause, gap_ms, "the service was interrupted");
+    let command =
+        Command::NoteInterruption { node_id: replica.options().node_id, term, cause: cause.to_owned(), gap_ms };
+    if replica.ledger().state().knows(&command).is_ok() {
+        record(&replica, command, term).await;
     }
 }
 
@@ -198,6 +248,7 @@ impl Cause {
             |id| replica.membership().members().remove(&id).map_or_else(|| format!("node {id}"), |info| info.name);
         let (word, text, planned) = match before.filter(|other| *other != replica.options().node_id) {
             _ if lost == Some("hand-over") => ("hand-over", "no other node took over".into(), true),
+            _ if lost == Some(CAUSE_PAUSED) => ("lost-contact", CAUSE_PAUSED.into(), false),
             _ if lost.is_some() => ("lost-contact", "it had lost contact with the other nodes".into(), false),
             Some(other) if replica.inbound().handed_by(term) == Some(other) => {
                 ("hand-over", format!("took over from {} in a switchover", name(other)), true)
