@@ -3,7 +3,7 @@
 use parking_lot::Mutex;
 use std::collections::BTreeSet;
 
-/// Members that this node will soon turn off, in a drill of the fence command.
+/// Members that must not vote: their contact is not steady, or a drill of the fence command will soon turn them off.
 #[derive(Default)]
 pub struct Excused(Mutex<BTreeSet<u64>>);
 

@@ -36,6 +36,9 @@ const CHECK: Duration = Duration::from_millis(20);
 /// The wait before a takeover that the node has declined is offered again.
 const RETRY: Duration = Duration::from_secs(1);
 
+/// How long a peer with a bad link may take to acknowledge the loss of its vote.
+const GIVE_UP_VOTE: Duration = Duration::from_secs(20);
+
 /// What the thread with the rules and the tasks that act on them share.
 #[derive(Default)]
 pub(super) struct Shared {
@@ -163,7 +166,18 @@ pub(super) async fn act(local: &LocalMember, shared: &Shared, reporter: &Reporte
         readmission.until_steady(local, peer.id).await;
     }
     loop {
-        let Ok(Some((id, name))) = won.wait_for(Option::is_some).await.map(|won| won.clone()) else { return };
+        let claim = tokio::select! {
+            won = won.wait_for(Option::is_some) => Ok(won.ok().and_then(|won| won.clone())),
+            unsteady = readmission.until_unsteady(local) => Err(unsteady),
+        };
+        let (id, name) = match claim {
+            Ok(Some(won)) => won,
+            Ok(None) => return,
+            Err(unsteady) => {
+                withhold_vote(local, shared, &mut readmission, unsteady).await;
+                continue;
+            }
+        };
         if local.replica.was_elected_last()
             && let Some(_shrinking) = local.own_report.shrink_if_allowed()
         {
@@ -184,6 +198,21 @@ pub(super) async fn act(local: &LocalMember, shared: &Shared, reporter: &Reporte
         }
         reporter.report(Finding::Fenced(name));
         tokio::time::sleep(RETRY).await;
+    }
+}
+
+/// Takes the vote of a peer that answers now and then, as if it were about to stop, until its contact is steady. The
+/// change needs the peer's acknowledgement, so it is safe without a claim.
+async fn withhold_vote(local: &LocalMember, shared: &Shared, readmission: &mut Readmission, id: u64) {
+    let _excuse = local.excused.excuse(id);
+    let outcome = || {
+        let votes = look(&local.replica).votes(id);
+        let is_overtaken = shared.won.borrow().is_some() || !local.replica.was_elected_last();
+        (!votes || is_overtaken).then_some(votes)
+    };
+    if local.wait_for(GIVE_UP_VOTE, outcome).await == Some(false) {
+        tracing::warn!("the contact with the other node is not steady; this node continues alone");
+        readmission.until_steady(local, id).await;
     }
 }
 

@@ -1,9 +1,10 @@
-//! When a standby that was lost gets its vote back. Each further loss stops the service for over a second, so its
-//! contact must have been steady first.
+//! When a standby with a bad link loses its vote, and when it gets the vote back. Each loss of contact stops the service,
+//! so the contact must have been steady first.
 
 use crate::member::LocalMember;
 use crate::observation::facts::look;
-use raft::Pace;
+use operations::PairMode;
+use raft::{Pace, Replica, Role};
 use std::time::{Duration, Instant};
 
 /// The steady period after a single loss.
@@ -12,6 +13,8 @@ const FIRST_PERIOD: Duration = Duration::from_secs(2);
 const LONGEST_PERIOD: Duration = Duration::from_secs(32);
 /// A loss within this time after the last vote is a relapse.
 const RELAPSE: Duration = Duration::from_mins(1);
+/// After a lapse of the lease, the contact is watched for this long.
+const AFTER_LAPSE: Duration = Duration::from_secs(10);
 /// The time between two samples of the contact.
 const SAMPLE: Duration = Duration::from_millis(50);
 /// A late heartbeat costs this many times its duration. A link that loses packets never gathers the period, while a
@@ -33,6 +36,23 @@ impl Readmission {
         }
     }
 
+    /// Waits until the lease has lapsed, and the contact with the peer is late again soon after. Such a peer returns before
+    /// a claim is won, so the rules of the pair never take its vote. Returns its id.
+    pub async fn until_unsteady(&mut self, local: &LocalMember) -> u64 {
+        let replica = &local.replica;
+        loop {
+            until_lapse_is_over(replica).await;
+            let now = Instant::now();
+            let Some(peer) = look(replica).peer().map(|peer| peer.id) else { continue };
+            let is_strict = PairMode::of(local.state().settings()) == PairMode::Strict;
+            if !is_strict && is_late_soon(replica, peer).await {
+                // The lapse counts as a loss, so the period is that of a relapse.
+                self.last = Some((self.period(now), now));
+                return peer;
+            }
+        }
+    }
+
     /// Waits until the peer `id` would not stop the service again as soon as it votes. The caller withholds the vote.
     pub async fn until_steady(&mut self, local: &LocalMember, id: u64) {
         let LocalMember { replica, own_report, .. } = local;
@@ -44,16 +64,63 @@ impl Readmission {
             let facts = look(replica);
             let Some(peer) = facts.peer().filter(|peer| peer.id == id && !facts.votes(id)) else { break };
             let is_fit = peer.is_able() && peer.slow_disk().is_none() && !own_report.get().distant.contains_key(&id);
-            let round_trip =
-                replica.peer_views().get(&id).filter(|view| view.fresh().is_some()).map(|view| view.round_trip);
-            let age = replica.status().peers.iter().find(|peer| peer.node_id == id).and_then(|peer| peer.last_contact);
-            let contact = if is_fit { age.zip(round_trip) } else { None };
+            let contact = if is_fit { contact(replica, id) } else { None };
             steadiness.sample(Instant::now(), replica.timing().lease(), contact);
             if is_fit { tokio::time::sleep(SAMPLE).await } else { changes.next().await }
         }
         own_report.publish(replica, |report| report.probation_seconds = None);
         self.last = Some((period, Instant::now()));
     }
+}
+
+/// Waits until this node has stopped serving without a hand-over, and serves again.
+async fn until_lapse_is_over(replica: &Replica) {
+    let mut roles = replica.roles();
+    let mut was_active = false;
+    let mut has_lapsed = false;
+    loop {
+        let role = roles.borrow_and_update().role;
+        match role {
+            Role::Active if has_lapsed => return,
+            Role::Changing => has_lapsed |= was_active && !replica.status().draining,
+            Role::Active | Role::Standby | Role::Witness => has_lapsed = false,
+        }
+        was_active = role == Role::Active;
+        if roles.changed().await.is_err() {
+            return std::future::pending().await;
+        }
+    }
+}
+
+/// Whether a heartbeat to the peer `id` is late within [`AFTER_LAPSE`], while it votes and this node leads.
+async fn is_late_soon(replica: &Replica, id: u64) -> bool {
+    let began = Instant::now();
+    let mut shortest_round_trip = Duration::MAX;
+    while began.elapsed() < AFTER_LAPSE && replica.was_elected_last() && replica.membership().needs(id) {
+        let asleep = Instant::now();
+        tokio::time::sleep(SAMPLE).await;
+        // A pause of this node says nothing about the peer.
+        if asleep.elapsed() > 3 * SAMPLE {
+            return false;
+        }
+        let Some((age, round_trip)) = contact(replica, id) else { continue };
+        shortest_round_trip = shortest_round_trip.min(round_trip);
+        if is_late(age, replica.timing().lease(), shortest_round_trip) {
+            return true;
+        }
+    }
+    false
+}
+
+/// The age of the last acknowledged heartbeat, and the last round-trip time. `None` without a fresh report.
+fn contact(replica: &Replica, id: u64) -> Option<(Duration, Duration)> {
+    let round_trip = replica.peer_views().get(&id).filter(|view| view.fresh().is_some())?.round_trip;
+    let age = replica.status().peers.iter().find(|peer| peer.node_id == id)?.last_contact?;
+    Some((age, round_trip))
+}
+
+fn is_late(age: Duration, lease: Duration, shortest_round_trip: Duration) -> bool {
+    age > lease / 2 + 2 * shortest_round_trip
 }
 
 /// How long the contact has been steady.
@@ -68,7 +135,6 @@ impl Steadiness {
         Self { gathered: Duration::ZERO, sampled: now, shortest_round_trip: Duration::MAX }
     }
 
-    /// `contact` is the age of the last acknowledged heartbeat, and the last round-trip time.
     fn sample(&mut self, now: Instant, lease: Duration, contact: Option<(Duration, Duration)>) {
         // A pause of this node says nothing about the peer.
         let elapsed = (now - self.sampled).min(2 * SAMPLE);
@@ -78,7 +144,7 @@ impl Steadiness {
             return;
         };
         self.shortest_round_trip = self.shortest_round_trip.min(round_trip);
-        let is_late = age > lease / 2 + 2 * self.shortest_round_trip;
+        let is_late = is_late(age, lease, self.shortest_round_trip);
         self.gathered = if is_late { self.gathered.saturating_sub(elapsed * PENALTY) } else { self.gathered + elapsed };
     }
 }
