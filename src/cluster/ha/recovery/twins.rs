@@ -45,6 +45,14 @@ pub async fn resolve(local: &LocalMember, keep: &str, progress: &Progress) -> Re
             .because(twin.describe())
             .hint("use --keep original or --keep restored"));
     }
+    if twin.is_image && keeps_ours != (ours == twins::ORIGINAL) {
+        return Err(AdminError::new(
+            Kind::ClusterState,
+            "an old disk image cannot replace its cluster while that runs",
+        )
+        .because(twin.describe())
+        .hint("use --keep original; or, to go back to the image, stop all other nodes"));
+    }
     let Some(twin) = find_active(local, &twin).await else {
         return Err(AdminError::new(
             Kind::Unreachable,
@@ -68,7 +76,7 @@ async fn find_active(local: &LocalMember, twin: &Twin) -> Option<Twin> {
         .into_iter()
         .flatten()
         .flatten()
-        .find(|found| found.card.active && found.card.cluster_id == twin.card.cluster_id)
+        .find(|found| (found.card.active || found.is_image) && found.card.cluster_id == twin.card.cluster_id)
 }
 
 async fn discard_twin(local: &LocalMember, twin: &Twin, progress: &Progress) -> Result<(), AdminError> {
@@ -78,11 +86,14 @@ async fn discard_twin(local: &LocalMember, twin: &Twin, progress: &Progress) -> 
             .because(why)
             .hint(format!("run this command on {address}"))
     };
-    if look(&local.replica).active.is_none() {
+    if look(&local.replica).active.is_none() && !twin.is_image {
         return Err(AdminError::new(Kind::NoQuorum, "this side has no active node, so nothing was changed")
             .because("without the other server, no licenses would be served")
             .hint("first start or reconnect its other nodes, or ")
             .run("ha promote"));
+    }
+    if !twin.trusts_us && twin.is_image {
+        return Err(failed("it runs an older version, or has replaced its keys".into()).hint("stop licraft there"));
     }
     if !twin.trusts_us {
         return Err(failed("it has replaced its keys since the backup, and takes no commands from this server".into()));

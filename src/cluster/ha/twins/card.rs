@@ -21,6 +21,13 @@ pub(crate) struct Card {
     pub hosts: BTreeSet<String>,
     /// The product ports of its data nodes.
     pub places: Vec<String>,
+    /// 0 from release 0.6, which sends none of the following fields.
+    pub node_id: u64,
+    pub epoch: u64,
+    /// The highest node id that its cluster has used.
+    pub last_member: u64,
+    /// The ids of the nodes that are not retired.
+    pub members: BTreeSet<u64>,
 }
 
 impl Card {
@@ -46,12 +53,35 @@ impl Card {
             adopted: !is_restored || synchronized || local.ingress.has_verified_name() || !settings.vip.is_empty(),
             hosts: hosts.filter(|host| !host.is_empty()).collect(),
             places,
+            node_id: local.identity.file.node_id,
+            epoch: local.identity.file.epoch_counter,
+            last_member: state.members().map(|member| member.node_id).max().unwrap_or_default(),
+            members: state.members().filter(|member| !member.is_retired()).map(|member| member.node_id).collect(),
         }
     }
 
     /// Whether products could reach either server. A copy with names and addresses of its own is a separate server.
     pub fn competes_with(&self, other: &Self) -> bool {
         self.cluster_id != other.cluster_id && !self.hosts.is_disjoint(&other.hosts)
+    }
+
+    /// Whether this node serves from an old disk image, although its cluster has gone on with `other`.
+    pub fn is_old_image_beside(&self, other: &Self) -> bool {
+        if self.cluster_id != other.cluster_id || !self.active {
+            return false;
+        }
+        match (self.node_id, other.node_id) {
+            (_, 0) => false,
+            (0, _) => other.active && !self.hosts.contains(&other.public_address),
+            _ => self.has_missed_change_of(other) && !other.has_missed_change_of(self),
+        }
+    }
+
+    /// Whether `other` has joined, or this node was removed, without the knowledge of this node. A promotion may forget
+    /// such a change on purpose, so a later epoch has missed nothing.
+    fn has_missed_change_of(&self, other: &Self) -> bool {
+        let was_removed = self.node_id <= other.last_member && !other.members.contains(&self.node_id);
+        self.epoch <= other.epoch && (self.last_member < other.node_id || was_removed)
     }
 
     pub fn is_younger_than(&self, other: &Self) -> bool {
@@ -90,6 +120,22 @@ pub(super) fn places(state: &State, port: u16) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_a_serving_node_that_has_missed_a_join_or_its_removal_is_an_old_image() {
+        let card = |node_id, epoch, last_member, members: &[u64]| {
+            let members = members.iter().copied().collect();
+            Card { node_id, epoch, last_member, members, active: true, ..Card::default() }
+        };
+        let sides = |one: &Card, other: &Card| (one.is_old_image_beside(other), other.is_old_image_beside(one));
+        let (alone, pair) = (card(1, 1, 1, &[1]), card(2, 1, 2, &[1, 2]));
+        assert_eq!(sides(&alone, &pair), (true, false));
+        assert_eq!(sides(&card(1, 1, 2, &[1, 2]), &card(2, 1, 2, &[2])), (true, false), "it was removed");
+        assert_eq!(sides(&card(1, 1, 2, &[1, 2]), &pair), (false, false), "an ordinary peer");
+        assert_eq!(sides(&Card { active: false, ..card(3, 1, 0, &[]) }, &pair), (false, false), "it catches up");
+        assert_eq!(sides(&card(1, 2, 1, &[1]), &pair), (false, false), "it was promoted");
+        assert_eq!(sides(&card(1, 2, 2, &[1]), &card(2, 2, 2, &[2])), (false, false), "each has removed the other");
+    }
 
     #[test]
     fn exactly_one_yields_and_an_old_key_never_stops_the_original() {

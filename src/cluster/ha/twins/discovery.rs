@@ -1,4 +1,5 @@
-//! Looks for a twin: at the addresses in a restored backup, at those of missing members, and behind a failing name.
+//! Looks for a twin: at the addresses in a restored backup, at those of missing and former members, and behind a
+//! failing name.
 
 use super::card::{self, Card};
 use super::{Side, Twin};
@@ -25,6 +26,8 @@ const ORIGIN: &str = "origin.json";
 /// After this time, those addresses probably belong to other machines.
 const ORIGIN_LIFE: u64 = 90 * Millis::DAY;
 const ROUND: Duration = Duration::from_secs(1);
+/// Former addresses are asked only in one of so many rounds, because other machines may have them by now.
+const FORMER_EVERY: u64 = 5;
 const TIMEOUT: Duration = Duration::from_secs(1);
 /// A twin that has missed a round may be gone.
 pub(super) const FRESH: Duration = Duration::from_millis(1_500);
@@ -45,6 +48,8 @@ struct Request {
     places: Vec<String>,
     /// The cluster that an administrator has chosen to discard, and until when this holds.
     discard: Option<(String, Millis)>,
+    /// `None` from release 0.6.
+    card: Option<Card>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -86,7 +91,7 @@ pub fn respond(local: &Side<'_>, request: &[u8]) -> Result<Vec<u8>> {
     let card = Card::of(local);
     let caller = Card { cluster_id: request.cluster_id, founded: request.founded, ..Card::default() };
     let trusts_caller = card.trusts(&caller, has_current_key);
-    if caller.cluster_id != card.cluster_id {
+    if caller.cluster_id != card.cluster_id || request.card.is_some_and(|theirs| card.is_old_image_beside(&theirs)) {
         add_leads(local, request.places);
         let is_discarded = request.discard.is_some_and(|(id, until)| id == card.cluster_id && (local.clock)() < until);
         if trusts_caller && is_discarded {
@@ -105,6 +110,7 @@ pub(crate) async fn ask(local: &Side<'_>, place: &str, discard: Option<&str>) ->
         founded: own.founded,
         places: card::own_places(local).into(),
         discard: discard.map(|id| (id.to_owned(), (local.clock)().plus(Millis::HOUR))),
+        card: Some(own.clone()),
     };
     let body = seal(local, REQUEST, &request)?;
     let response =
@@ -113,7 +119,24 @@ pub(crate) async fn ask(local: &Side<'_>, place: &str, discard: Option<&str>) ->
     let (Response { nonce, card, trusts_caller }, has_current_key) = open(local, RESPONSE, &response.body)?;
     anyhow::ensure!(nonce == request.nonce, "the response is for another request");
     let trusts = own.trusts(&card, has_current_key);
+    let is_theirs_old = card.is_old_image_beside(&own);
+    if is_theirs_old || own.is_old_image_beside(&card) {
+        // Release 0.6 neither yields to its own cluster nor obeys it.
+        let trusts_us = trusts_caller && card.node_id != 0;
+        return Ok(Some(Twin {
+            place: place.to_owned(),
+            seen: Instant::now(),
+            is_image: true,
+            is_restored: is_theirs_old,
+            trusts_us,
+            we_yield: !is_theirs_old && trusts,
+            it_yields: is_theirs_old && trusts_us,
+            we_have_active_node: true,
+            card,
+        }));
+    }
     Ok(own.competes_with(&card).then(|| Twin {
+        is_image: false,
         place: place.to_owned(),
         seen: Instant::now(),
         is_restored: card.is_younger_than(&own),
@@ -142,7 +165,7 @@ pub fn remember_origin(directory: &Path, config: &Config, original: &State) -> R
     write_whole(directory, ORIGIN, &places)
 }
 
-fn candidates(local: &Side<'_>, origin: &[String]) -> BTreeSet<String> {
+fn candidates(local: &Side<'_>, origin: &[String], round: u64) -> BTreeSet<String> {
     let state = local.state();
     let port = local.config.https.product.port();
     let mut leads = local.twins.leads.lock();
@@ -152,6 +175,10 @@ fn candidates(local: &Side<'_>, origin: &[String]) -> BTreeSet<String> {
         places.extend(origin.iter().cloned());
     }
     places.extend(state.settings().names().into_iter().filter(|name| local.ingress.name_error(name).is_some()));
+    if round.is_multiple_of(FORMER_EVERY) && local.replica.serves() {
+        let former = state.former_hosts(Millis(state.now().0.saturating_sub(ORIGIN_LIFE)));
+        places.extend(former.iter().map(|host| with_port(host, port)));
+    }
     let membership = local.replica.membership().members();
     for (id, member) in membership {
         let place = with_port(&member.public_address, port);
@@ -172,8 +199,8 @@ pub async fn watch(local: &Side<'_>) {
     let origin =
         origin.inspect_err(|error| tracing::warn!(%error, "not looking for the original of this restored server"));
     let origin: Vec<String> = origin.ok().flatten().unwrap_or_default();
-    loop {
-        let places = candidates(local, &origin);
+    for round in 0.. {
+        let places = candidates(local, &origin, round);
         let probes = places.iter().map(|place| async move {
             match ask(local, place, None).await {
                 Ok(Some(twin)) => note(local, twin),
@@ -192,7 +219,8 @@ fn note(local: &Side<'_>, twin: Twin) {
     add_leads(local, twin.card.places.iter().chain([&twin.place]).cloned());
     // Among several twins, one that this node yields to counts most.
     let is_outranked = |known: Twin| known.card.cluster_id != twin.card.cluster_id && known.we_yield >= twin.we_yield;
-    if twin.card.active && !local.twins.current().is_some_and(is_outranked) {
+    // An old image yields even to a cluster that has no active node, because that has the newer data.
+    if (twin.card.active || twin.is_image) && !local.twins.current().is_some_and(is_outranked) {
         set(local, Some(twin));
     }
 }

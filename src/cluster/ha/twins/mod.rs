@@ -3,6 +3,9 @@
 //! They have different cluster ids, so Raft keeps them apart. They find each other on the product port, and know each
 //! other by the sealing key in the backup. One stops serving while the other one is active, until `ha resolve` discards
 //! either.
+//!
+//! A node that was restored from an old disk image is a twin too, if the image is older than the cluster's last change of
+//! members. It has the cluster's id, but does not know its peers, or was removed. It always yields.
 
 mod card;
 mod discovery;
@@ -50,6 +53,12 @@ impl Twins {
         self.yields.load(Ordering::Relaxed)
     }
 
+    /// The product ports of the twin to which this node yields.
+    #[must_use]
+    pub fn preferred_places(&self) -> Option<Vec<String>> {
+        self.current.lock().as_ref().filter(|twin| twin.we_yield).map(|twin| twin.card.places.clone())
+    }
+
     pub(super) fn current(&self) -> Option<Twin> {
         self.current.lock().clone()
     }
@@ -79,6 +88,8 @@ pub(super) struct Twin {
     /// The product port at which it has answered.
     pub place: String,
     seen: Instant,
+    /// Whether the restored one of the two runs from an old disk image, and not from a backup.
+    pub is_image: bool,
     /// Whether it is the restored one of the two.
     is_restored: bool,
     /// Whether it accepts this node's decision.
@@ -95,6 +106,9 @@ impl Twin {
 
     /// A cluster without an active node leaves the products to its twin in any case.
     pub fn given(self, has_active_node: bool) -> Self {
+        if self.is_image {
+            return self;
+        }
         Self { we_yield: self.we_yield || !has_active_node, we_have_active_node: has_active_node, ..self }
     }
 
@@ -102,11 +116,16 @@ impl Twin {
         if self.is_restored { (ORIGINAL, RESTORED) } else { (RESTORED, ORIGINAL) }
     }
 
+    /// Whether it has missed a round, and may be gone.
+    pub fn is_silent(&self) -> bool {
+        self.seen.elapsed() > discovery::FRESH
+    }
+
     /// The values of `--keep` that this node can carry out. The side that serves comes first.
     pub fn choices(&self) -> Vec<&'static str> {
         let (ours, theirs) = self.sides();
-        if self.seen.elapsed() > discovery::FRESH {
-            return Vec::new();
+        if self.is_image {
+            return Vec::from_iter((theirs == ORIGINAL || self.trusts_us).then_some(ORIGINAL));
         }
         let all = if self.we_yield { [theirs, ours] } else { [ours, theirs] };
         all.into_iter().filter(|side| *side == theirs || self.trusts_us && self.we_have_active_node).collect()
@@ -120,6 +139,15 @@ impl Twin {
             _ => "Both serve licenses".to_owned(),
         };
         let Card { node, public_address, .. } = &self.card;
+        if self.is_image {
+            let (old, newer) = (format!("{node} at {public_address}"), "this cluster".to_owned());
+            let (old, newer) = if self.is_restored { (old, newer) } else { ("This node".to_owned(), old) };
+            let serving =
+                if self.we_yield || self.it_yields { "The old copy serves no licenses" } else { "Both serve licenses" };
+            return format!(
+                "{old} runs from an old copy of its disk, and {newer} has newer data (split-brain). {serving}."
+            );
+        }
         format!(
             "{RESTORE_CONFLICT} This is the {ours} server; the {theirs} one is {node} at {public_address}. {serving}."
         )
@@ -127,6 +155,15 @@ impl Twin {
 
     pub fn instruction(&self) -> String {
         let (ours, theirs) = self.sides();
+        if self.is_image && self.choices().is_empty() {
+            let host = &self.card.public_address;
+            return format!("Stop licraft on {host} now. To use that host again, let it join with --replace.");
+        }
+        if self.is_image {
+            return format!(
+                "Run `licraft ha resolve --keep {ORIGINAL}` to set the old data aside. That host can then join again."
+            );
+        }
         let place = match self {
             Self { we_have_active_node: false, .. } => " after this side has an active node again".to_owned(),
             Self { trusts_us: false, .. } => format!(" on {}", self.card.public_address),
