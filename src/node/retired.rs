@@ -109,13 +109,16 @@ async fn serve(node: &Node, cert: &TlsIdentity) -> Result<(CancellationToken, Ta
     let config = node.config();
     let tls = Ports::tls(cert)?;
     let vip = node.state().settings().vip.join(", ");
-    let products = product::out_of_service(Problem::new(
+    let problem = Problem::new(
         Code::Unavailable,
         match vip.as_str() {
             "" => "this node is retired and issues no licenses".to_owned(),
             vip => format!("this node is retired and issues no licenses; the virtual IP was {vip}"),
         },
-    ));
+    );
+    // Products that know only this node find the cluster by them.
+    let addresses = node.state().product_addresses(config.https.product.port());
+    let products = product::out_of_service(problem.with_addresses(addresses));
     let own = |port: SocketAddr| SocketAddr::new(own_address(port.ip(), config.address), port.port());
     let product_port = behind(config.proxy_from(), listen_when_free(&config, own(config.https.product)).await?);
     let gui_port = behind(config.proxy_from(), listen_when_free(&config, own(config.https.gui)).await?);

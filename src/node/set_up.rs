@@ -9,6 +9,7 @@ use backup::Backup;
 use calls::{Initialize, Progress};
 use config::{Config, FIRST_NAME, NodeRole, is_label, with_port};
 use ha::commands::internal;
+use ha::failover::drill::WARNING;
 use ha::identity::fresh;
 use ha::identity::join_key;
 use ha::identity::set_aside::{self, set_aside};
@@ -141,6 +142,7 @@ pub async fn restore_backup(node: &Node, backup: Backup, replace: bool, progress
         None => {}
     }
     progress.step("Preparing the data...");
+    let warning = restore::warn_of_new_address(&node.config(), &backup.state);
     restore::stage_backup(&node.config(), node.now(), backup).await.map_err(internal)?;
     if node.member().is_some() {
         progress.step("Stopping this node...");
@@ -149,7 +151,11 @@ pub async fn restore_backup(node: &Node, backup: Backup, replace: bool, progress
     set_aside::begin_restore_of_staged(node.data_dir(), set_aside::BACKUP).map_err(internal)?;
     progress.step("Starting with the backup...");
     resume(node).await.map_err(internal)?;
-    node.need_member()?.until_active().await
+    node.need_member()?.until_active().await?;
+    if let Some(warning) = warning {
+        progress.step(format!("{WARNING}{warning}"));
+    }
+    Ok(())
 }
 
 pub async fn restore_set_aside(node: &Node, name: &str, progress: &Progress) -> Result<(), AdminError> {

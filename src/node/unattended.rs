@@ -77,7 +77,7 @@ fn is_done(member: &LocalMember, cluster: &Cluster) -> bool {
         let mut others = state.members().filter(|other| other.node_id != member.identity.file.node_id).peekable();
         others.peek().is_some() && others.all(|other| other.retired.as_ref().is_some_and(|end| end.by != ACTOR))
     };
-    is_deployed(state.settings()) || cluster.names.is_empty() && cluster.vip.is_empty() || ended()
+    is_deployed(state.settings()) || cluster.names.is_empty() && cluster.peers.len() == 1 || ended()
 }
 
 async fn get_data(node: &Node, discovery: &Discovery, failures: &mut u32) -> Result<()> {

@@ -9,6 +9,7 @@ use super::stream;
 use super::terminal::{Yes, ask_secret, is_interactive};
 use backup::{Backup, BackupError, check_passphrase};
 use clap::Subcommand;
+use ha::failover::drill::WARNING;
 use proto::admin::{
     BackupLag, BackupManifest, ClusterClient, RestoreBackupRequest, RestoreOptions, SaveBackupReply, SaveBackupRequest,
     restore_backup_reply, restore_backup_request, save_backup_reply,
@@ -255,6 +256,7 @@ async fn restore(args: RestoreArgs, context: &Context) -> Result<ExitCode, CliEr
     }
     let mut restored = None;
     stream::each(replies?, "restoring", |reply, spinner| match reply.part {
+        Some(restore_backup_reply::Part::Step(step)) if step.starts_with(WARNING) => spinner.aside(|| errln!("{step}")),
         Some(restore_backup_reply::Part::Step(step)) => context.step(spinner, &step),
         Some(restore_backup_reply::Part::Manifest(manifest)) => restored = Some(manifest),
         None => {}

@@ -96,7 +96,7 @@ enum Command {
     Connect(connect::Args),
     Node(node::Args),
     Ha(ha::Args),
-    /// Show the status of the cluster. Short for `licraft ha status`.
+    /// Show the status of the server or the cluster. Exit code 3: this node does not run.
     #[command(after_help = "Examples:\n  licraft status\n  licraft status -o json")]
     Status,
     Vendor(vendor::Args),
@@ -260,7 +260,7 @@ fn dispatch(cli: Cli) -> Result<ExitCode, CliError> {
         Command::Init(args) => Box::pin(init::run(args, &context)),
         Command::Connect(args) => Box::pin(connect::run(args, &context)),
         Command::Ha(args) => Box::pin(ha::run(args, &context)),
-        Command::Status => Box::pin(ha::status::run(&context)),
+        Command::Status => Box::pin(ha::status::run_for_any_server(&context)),
         Command::Vendor(args) => Box::pin(vendor::run(args, &context)),
         Command::Account(args) => Box::pin(account::run(args, &context)),
         Command::VirtualAccount(args) => Box::pin(virtual_account::run(args, &context)),

@@ -46,10 +46,6 @@ impl Cluster {
                 several && self.secret_file.is_none(),
                 "`cluster.secret_file` is missing: give all nodes the same file, generated with `openssl rand -hex 32`",
             ),
-            (
-                several && self.names.is_empty() && self.vip.is_empty(),
-                "products need one address: set `cluster.vip`, or `cluster.name` for a load balancer",
-            ),
             (!several && !self.vip.is_empty(), "`cluster.vip` needs at least two nodes in `cluster.peers`"),
             (self.tiebreaker.is_some() && self.vip.is_empty(), "`cluster.tiebreaker` needs `cluster.vip`"),
             (in_family(false).max(in_family(true)) > 1, "`cluster.vip` has at most one IPv4 and one IPv6 address"),

@@ -9,6 +9,9 @@ use serde::{Serialize, Serializer};
 
 /// The description of this kind of conflict, in the verdict and in the web UI.
 pub const RESTORE_CONFLICT: &str = "A restored backup and its original run at the same time.";
+/// Causes in the history, for a node that has kept its role.
+pub const CAUSE_PAUSED: &str = "it was paused or overloaded";
+pub const CAUSE_UNREACHED: &str = "products could not reach it";
 
 /// The cluster as this node sees it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]

@@ -21,7 +21,12 @@ const LIVE: HeaderName = HeaderName::from_static("x-live");
 
 /// Answers 503 instead of every page while this node does not serve and is not retired.
 pub async fn serving(State(app): State<Arc<App>>, request: Request, next: Next) -> Response {
-    if app.context.retired || (app.context.serving)() { next.run(request).await } else { views::standby(&app).await }
+    if app.context.retired || (app.context.serving)() {
+        return next.run(request).await;
+    }
+    let (parts, _) = request.into_parts();
+    let is_navigation = parts.method.is_safe() && !parts.headers.contains_key(LIVE);
+    views::standby(&app, &parts, is_navigation).await
 }
 
 pub async fn ready(State(app): State<Arc<App>>) -> Response {

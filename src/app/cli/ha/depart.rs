@@ -78,11 +78,9 @@ pub async fn teardown(args: TeardownArgs, context: &Context) -> Result<ExitCode,
         context.say(match status.names.is_empty() {
             false => "The server keeps its names. Check that the load balancer or DNS routes them to this node.",
             true => {
-                "Products now reach this server at its own address only.\n\
-                 If you rebuild the cluster, for example after a restore, pass the same virtual IP to `licraft ha \
-                 deploy --vip`. The products then need no change.\n\
-                 If the server stays stand-alone, set its address with `licraft cert set-common-name`, and change \
-                 the URL of the products. They do not have to register again."
+                "Products now reach this server at its own address only, which they have learned.\n\
+                 Products with an SDK before 0.7.0 still use their old address, and `licraft status` counts them. To \
+                 serve them again, rebuild the cluster with the same virtual IP, or give this host that address."
             }
         });
         // Scripts of operators wait for this exact sentence, including both spaces.

@@ -8,28 +8,30 @@ use super::super::stream;
 use super::super::terminal::Yes;
 use crate::cli::console::errln;
 use calls::PairMode;
-use license::Settings;
+use license::{Settings, Stranded};
 use net::{AdminError, Kind};
 use proto::admin::deploy_reply::Reply;
 use proto::admin::{
-    CertificatesClient, ClusterClient, ClusterStatus, DeployRequest, ListSettingsRequest, ListTokensRequest, NodeRole,
-    ServerCertificates, SettingsClient, ShowCertificatesRequest, StatusRequest, TokensClient,
+    AlertsClient, CertificatesClient, ClusterClient, ClusterStatus, DeployRequest, ListAlertsRequest,
+    ListSettingsRequest, ListTokensRequest, NodeRole, NodeState, ServerCertificates, SettingsClient,
+    ShowCertificatesRequest, StatusRequest, TokensClient,
 };
 use std::process::ExitCode;
 
-/// On the active node: check all nodes, form the cluster, and set the virtual IP or the name.
+/// On the active node: check all nodes, and form the cluster, optionally with a virtual IP or a name.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
+  licraft ha deploy
   licraft ha deploy --vip 10.0.0.12
   licraft ha deploy --vip 10.0.0.12 --tiebreaker 10.0.0.1
   licraft ha deploy --vip 10.0.0.12,2001:db8::12 --interface ens192
   licraft ha deploy --vip 10.0.0.12 --dry-run
   licraft ha deploy --name licenses.example.com
-  licraft ha deploy --name licenses.example.com:9443 --name lm.example.net
-  licraft ha deploy")]
+  licraft ha deploy --name licenses.example.com:9443 --name lm.example.net")]
 pub struct Args {
-    /// Virtual IP (VIP), or an IPv4 and an IPv6 address separated by a comma. The first deployment requires --vip or
-    /// --name. Either option replaces all current addresses and names; omit both to keep them.
+    /// Virtual IP (VIP), or an IPv4 and an IPv6 address separated by a comma. Without --vip and --name, a new cluster
+    /// has no shared address, and products find the active node themselves. Either option replaces all current addresses
+    /// and names; omit both to keep them.
     #[arg(long, value_name = "ADDR[,ADDR6]", value_delimiter = ',')]
     vip: Vec<std::net::IpAddr>,
     /// Host name in the products' URL, which a load balancer or DNS routes to the active node; may be repeated. Printed
@@ -98,11 +100,12 @@ async fn knows(client: &Client, key: &str) -> Result<bool, CliError> {
     Ok(reply.settings.iter().any(|setting| setting.key == key))
 }
 
-/// What to do about the connection strings that a stand-alone server has given out. They lead to that node alone.
+/// What happens to the products of a stand-alone server. Their connection strings lead to that node alone.
 async fn advice_for_products(client: &Client, vip: &[String], names: &[String]) -> Result<Option<String>, CliError> {
-    let Some(new) = names.first().cloned().or(vip.first().map(|vip| host(vip))) else { return Ok(None) };
     let status = client.direct(StatusRequest {}, ClusterClient::status).await?;
-    let is_deployed = !status.vip_addresses.is_empty() || !status.names.is_empty();
+    let has_standby =
+        status.nodes.iter().any(|node| node.name != status.this_node && node.state() != NodeState::Joined);
+    let is_deployed = !status.vip_addresses.is_empty() || !status.names.is_empty() || has_standby;
     // Other nodes refuse to deploy, and name the active one.
     if is_deployed || !is_active(&status) {
         return Ok(None);
@@ -110,15 +113,25 @@ async fn advice_for_products(client: &Client, vip: &[String], names: &[String]) 
     if client.direct(ListTokensRequest::default(), TokensClient::list).await?.total == 0 {
         return Ok(None);
     }
+    // This host has had a new address lately, so its old one is about to become the virtual IP.
+    let alerts = client.direct(ListAlertsRequest::default(), AlertsClient::list).await?.alerts;
+    if !vip.is_empty() && alerts.iter().any(|alert| alert.source == Stranded::FORMER_ADDRESS) {
+        return Ok(None);
+    }
     let old = client.direct(ShowCertificatesRequest::default(), CertificatesClient::show).await?.host_common_name;
     let is_address = old.parse::<std::net::IpAddr>().is_ok();
     Ok(Some(if !is_address && has(names, &old) {
         format!("Next: route {old} to the active node, so that existing products follow a failover.")
-    } else if !is_address && names.is_empty() {
+    } else if !is_address && names.is_empty() && !vip.is_empty() {
         format!("Next: point {old} at {}, so that existing products follow a failover.", vip.join(" and "))
     } else {
-        let old = host(&old);
-        format!("Next: replace {old} with {new} in each product's connection string, so that it follows a failover.")
+        let own =
+            status.nodes.iter().find(|node| node.name == status.this_node).map_or(&old, |node| &node.public_address);
+        format!(
+            "Products learn the new addresses at their next contact. The status counts those that have not.\n\
+             Products with an SDK before 0.7.0 never do. To keep them at their address, give this host a new one,\n\
+             and make the old one the virtual IP: licraft ha deploy --vip {own}"
+        )
     }))
 }
 
@@ -147,14 +160,21 @@ async fn warning(client: &Client, vip: &[String], names: &[String]) -> Result<Op
     if by_hand && !names.is_empty() && names != status.names && !has(names, common) {
         given_up.push(common.clone());
     }
-    Ok((!given_up.is_empty()).then(|| describe(&given_up, vip, names, &products)))
+    Ok((!given_up.is_empty()).then(|| describe(&given_up, vip, names, &products, status.names.is_empty())))
 }
 
 fn has(names: &[String], host: &str) -> bool {
     names.iter().any(|name| Settings::host_of(name) == host)
 }
 
-fn describe(given_up: &[String], vip: &[String], names: &[String], products: &ServerCertificates) -> String {
+/// `know_nodes` says whether products have been told the addresses of the nodes, at which they learn the new address.
+fn describe(
+    given_up: &[String],
+    vip: &[String],
+    names: &[String],
+    products: &ServerCertificates,
+    know_nodes: bool,
+) -> String {
     let (old, new, name) = (given_up.join(" and "), [vip, names].concat().join(" and "), &products.host_common_name);
     let change = format!("The address of the cluster changes from {old} to {new}.");
     if products.product_instances == 0 {
@@ -164,21 +184,17 @@ fn describe(given_up: &[String], vip: &[String], names: &[String], products: &Se
     let more = if more > 0 { format!(" and {more} more") } else { String::new() };
     let keeps_name =
         !name.is_empty() && name.parse::<std::net::IpAddr>().is_err() && (names.is_empty() || has(names, name));
-    let first = names.first().cloned().or(vip.first().map(|vip| host(vip))).unwrap_or_default();
     let then = match keeps_name {
-        true if vip.is_empty() => format!("route {name} to the active node, and give each product https://{first}/…"),
+        true if vip.is_empty() => format!("route {name} to the active node"),
         true => format!("change the DNS entry of {name} to {}", vip.join(" and ")),
-        false => format!("change the URL of each product to https://{first}/…"),
+        false if know_nodes => "check `licraft ha status`, which counts those that cannot follow".to_owned(),
+        false => "to let them learn the new address first, keep the old one beside it for a while".to_owned(),
     };
+    let who = if know_nodes { "Products with an SDK before 0.7.0" } else { "Products" };
     format!(
-        "{change}\nRegistered product instances: {} ({}{more}). Products that connect through {old} lose their \
+        "{change}\nRegistered product instances: {} ({}{more}). {who} that connect through {old} lose their \
          connection.\nNext: {then}.",
         products.product_instances,
         products.first_product_instances.join(", ")
     )
-}
-
-/// The address as it is written in a URL.
-fn host(address: &str) -> String {
-    if address.contains(':') { format!("[{address}]") } else { address.to_owned() }
 }

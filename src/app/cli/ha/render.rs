@@ -13,14 +13,22 @@ const DB_NOT_RUNNING: &str = "DB service not currently running.";
 
 /// The whole status as text.
 pub fn render_status(status: &ClusterStatus) -> String {
-    let names = names(status);
     let body = match status.cluster {
         ClusterState::Normal | ClusterState::Degraded | ClusterState::NoQuorum => running(status),
         ClusterState::Starting | ClusterState::Stopped | ClusterState::Uninitialised => not_running(DB_NOT_RUNNING),
         ClusterState::Standalone => not_running("HA is not enabled."),
         ClusterState::Retired => not_running("Database is read-only: this node was retired from the cluster."),
     };
-    format!("{}{body}\n\n{names}{}{}\n", failed_actions(status), versions(status), status.verdict)
+    format!("{}{body}\n\n{}", failed_actions(status), after_replication(status))
+}
+
+/// The status without the part about replication.
+pub fn render_ending(status: &ClusterStatus) -> String {
+    failed_actions(status) + &after_replication(status)
+}
+
+fn after_replication(status: &ClusterStatus) -> String {
+    format!("{}{}{}\n", names(status), versions(status), status.verdict)
 }
 
 /// The output when the node's service does not answer.

@@ -3,7 +3,7 @@
 use super::super::Context;
 use super::super::error::{CLUSTER_FORBIDS, CliError};
 use super::super::output::{Format, Row, cell, print_json, print_list, put, text_or_none};
-use super::render::{render_status, render_unreachable};
+use super::render::{render_ending, render_status, render_unreachable};
 use super::summary::{render_pair, render_summary};
 use calls::{AdvisedStatus, ClusterState, NodeStatus};
 use proto::admin::{ClusterClient, StatusRequest};
@@ -19,6 +19,15 @@ use std::process::ExitCode;
 pub struct Args {}
 
 pub async fn run(context: &Context) -> Result<ExitCode, CliError> {
+    show(context, false).await
+}
+
+/// `licraft status`. Only the scripts that call `ha status` expect an error from a stand-alone server.
+pub async fn run_for_any_server(context: &Context) -> Result<ExitCode, CliError> {
+    show(context, true).await
+}
+
+async fn show(context: &Context, accepts_standalone: bool) -> Result<ExitCode, CliError> {
     let client = match context.client().await {
         Err(error) if error.exit == CLUSTER_FORBIDS && context.format == Format::Table => {
             put(&render_unreachable(&error));
@@ -29,12 +38,15 @@ pub async fn run(context: &Context) -> Result<ExitCode, CliError> {
     let reply = client.direct(StatusRequest {}, ClusterClient::status).await?;
     let advised = AdvisedStatus::from(reply);
     let status = &advised.status;
+    let is_single_server = accepts_standalone && status.cluster == ClusterState::Standalone;
     match context.format {
+        Format::Table if is_single_server => put(&(render_summary(status) + &render_ending(status))),
         Format::Table => put(&(render_summary(status) + &render_pair(advised.pair.as_ref()) + &render_status(status))),
         Format::Json => print_json(&advised),
         Format::Plain => print_list(Format::Plain, "nodes", &status.nodes.iter().map(row).collect::<Vec<_>>()),
     }
     Ok(match status.cluster {
+        ClusterState::Standalone if is_single_server => ExitCode::SUCCESS,
         ClusterState::Normal | ClusterState::Degraded | ClusterState::NoQuorum => ExitCode::SUCCESS,
         ClusterState::Starting
         | ClusterState::Stopped

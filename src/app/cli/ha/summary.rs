@@ -8,9 +8,12 @@ use proto::admin::Pair;
 pub fn render_summary(status: &ClusterStatus) -> String {
     let Some(health) = health(status) else { return String::new() };
     let active = status.nodes.iter().filter(|node| node.role == NodeRole::Active).map(|node| node.name.as_str());
-    let is_standalone = status.cluster == ClusterState::Standalone;
-    let own_address = status.this().filter(|_| is_standalone).map(|node| &node.public_address);
-    let addresses = status.names.iter().chain(&status.vip.addresses).chain(own_address).map(String::as_str);
+    let mut addresses: Vec<&String> = status.names.iter().chain(&status.vip.addresses).collect();
+    if addresses.is_empty() || status.cluster == ClusterState::Standalone {
+        let data_nodes = status.nodes.iter().filter(|node| node.role != NodeRole::Witness);
+        addresses.extend(data_nodes.map(|node| &node.public_address));
+    }
+    let addresses = addresses.into_iter().map(String::as_str);
     format!("Health:       {health}\nActive node:  {}\nAddress:      {}\n\n", list(active), list(addresses))
 }
 

@@ -4,7 +4,7 @@
 
 use super::names;
 use crate::commands::alert;
-use crate::observation::facts::{is_deployed, is_here};
+use crate::observation::facts::{has_shared_address, is_here};
 use config::{is_host, split_port, with_port};
 use license::{Alert, AlertKind, Command, MAX_MESSAGE, Member, NewEvent, Outcome, Settings, Severity, State};
 use net::{AdminError, Kind};
@@ -73,7 +73,7 @@ fn taken_unless(
     }
     let settings = state.settings();
     // The name of a stand-alone server may be the address of its node.
-    if !is_deployed(settings) || settings.vip.is_empty() && others().next().is_none() {
+    if !has_shared_address(settings) || settings.vip.is_empty() && others().next().is_none() {
         return None;
     }
     let shared =
@@ -155,9 +155,10 @@ pub(crate) async fn record_addresses(
         let told = if all.len() <= MAX_MESSAGE { all } else { before.unwrap_or_default().to_owned() };
         commands.push(Command::RaiseAlert { alert: moved_alert(name, told) });
     }
-    // Before the deployment, products use the address of the node. If it only gets a name, they still do.
+    // Without a shared address, products use the address of the node. If it only gets a name, they still do.
     let gets_name = is_name(public) && !is_name(&known.public_address);
-    if !is_deployed(state.settings()) && !gets_name && state.settings().host_common_name == known.public_address {
+    if !has_shared_address(state.settings()) && !gets_name && state.settings().host_common_name == known.public_address
+    {
         let settings = Settings { host_common_name: public.to_owned(), ..state.settings().clone() };
         commands.push(Command::SetSettings { settings });
     }

@@ -37,7 +37,7 @@ pub struct SelfReport {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Holder {
-    /// The virtual IP, or the name behind a load balancer.
+    /// The virtual IP, the name behind a load balancer, or else the node's own address.
     pub address: String,
     /// `None` unless it has answered on the link.
     pub hardware: Option<String>,

@@ -1,5 +1,5 @@
-//! `ha deploy`: runs all checks and sets the virtual address or the names. This deploys the cluster: every node that has
-//! joined, now or later, becomes a full member automatically (see `keeper`). This command only waits for it.
+//! `ha deploy`: runs all checks and sets the virtual address or the names, if any. This deploys the cluster: every node
+//! that has joined, now or later, becomes a full member automatically (see `keeper`). This command only waits for it.
 
 use super::preflight::preflight;
 use super::tiebreaker;
@@ -81,7 +81,11 @@ pub async fn deploy_with(
     if request.dry_run {
         return Ok(());
     }
-    progress.step(if request.vip.is_empty() { "Setting the name..." } else { "Setting the virtual IP..." });
+    if !request.vip.is_empty() {
+        progress.step("Setting the virtual IP...");
+    } else if !request.names.is_empty() {
+        progress.step("Setting the name...");
+    }
     let trying = local.health.trying_address.lock().await;
     let before = local.state().settings().clone();
     let settings = settings(local, &request, tiebreaker);
@@ -155,21 +159,19 @@ fn with_address(local: &LocalMember, mut request: Deploy) -> Result<Deploy, Admi
     if !request.vip.is_empty() || !request.names.is_empty() {
         return Ok(request);
     }
-    if !is_deployed(state.settings()) {
-        return Err(AdminError::new(Kind::Invalid, "this cluster has no virtual IP yet, and no name")
+    if !is_deployed(state.settings()) && !state.has_product_addresses() {
+        return Err(AdminError::new(Kind::ClusterState, "this cluster needs a virtual IP or a name")
             .at("vip")
-            .because("products need one address that reaches whichever node is active")
-            .hint("give the name of a load balancer, or a free address in the subnet of the nodes: ")
-            .command("ha deploy --name licenses.example.com")
-            .then(" or ")
-            .command("ha deploy --vip 10.0.0.12"));
+            .because("its upgrade is not finished, and the older version cannot tell products its addresses")
+            .run("ha upgrade --finish")
+            .then(", or add --vip or --name"));
     }
     let vip = state.settings().vip.iter().filter_map(|address| address.parse().ok()).collect();
     Ok(Deploy { vip, names: state.settings().names(), ..request })
 }
 
 /// The settings after `request`. The first of new names becomes the host common name. Otherwise that changes only if it
-/// was the node's own address, or an IP address that is given up: a DNS name can be led to the virtual address.
+/// was a node's own address, or an IP address that is given up: a DNS name can be led to the virtual address.
 fn settings(local: &LocalMember, request: &Deploy, tiebreaker: Option<IpAddr>) -> Settings {
     let state = local.state();
     let (before, name) = (state.settings(), &state.settings().host_common_name);
@@ -178,7 +180,15 @@ fn settings(local: &LocalMember, request: &Deploy, tiebreaker: Option<IpAddr>) -
         [] => settings.named.remove(Settings::NAMES),
         names => settings.named.insert(Settings::NAMES.to_owned(), names.join(",")),
     };
-    let own = [String::new(), local.config.address.to_string(), local.config.public_address()].contains(name);
+    if request.vip.is_empty() && request.names.is_empty() {
+        settings.named.insert(Settings::DIRECT.to_owned(), "on".to_owned());
+    } else {
+        settings.named.remove(Settings::DIRECT);
+    }
+    // After a switchover, the name may be the address of another node.
+    let is_of_node = state.members().any(|member| member.public_address == *name);
+    let own =
+        is_of_node || [String::new(), local.config.address.to_string(), local.config.public_address()].contains(name);
     let given_up = name.parse::<IpAddr>().is_ok()
         && before.shared_hosts().contains(name)
         && !settings.shared_hosts().contains(name);

@@ -116,6 +116,13 @@ pub async fn remove_member(
             .with("ha teardown"));
     }
     progress.step(format!("Retiring {name}..."));
+    if local
+        .state()
+        .member(member.id)
+        .is_some_and(|known| known.public_address == local.state().settings().host_common_name)
+    {
+        name_after_this_node(local, actor).await?;
+    }
     commit(&*local.ledger(), actor, Command::RetireMember { node_id: member.id }).await?;
     voteless(local, &[member], progress).await?;
     settle_keys(local).await;
@@ -138,15 +145,21 @@ pub async fn end_cluster(local: &LocalMember, actor: &str, progress: &Progress) 
     if !settings.vip.is_empty() {
         progress.step("Removing the virtual IP...");
     }
-    // Printed commands and certificates would otherwise keep an address at which nothing answers.
-    if settings.vip.contains(&settings.host_common_name) {
-        let settings = Settings { host_common_name: local.config.public_address(), ..settings };
-        commit(&*local.ledger(), actor, Command::SetSettings { settings }).await?;
+    let is_of_node = local.state().members().any(|member| member.public_address == settings.host_common_name);
+    if is_of_node || settings.vip.contains(&settings.host_common_name) {
+        name_after_this_node(local, actor).await?;
     }
     commit(&*local.ledger(), actor, Command::EndCluster { node_id: facts.me }).await?;
     voteless(local, &others, progress).await?;
     settle_keys(local).await;
     Ok(())
+}
+
+/// Replaces the host common name. Printed commands and certificates would otherwise keep an address at which nothing
+/// answers.
+async fn name_after_this_node(local: &LocalMember, actor: &str) -> Result<(), AdminError> {
+    let settings = Settings { host_common_name: local.config.public_address(), ..local.state().settings().clone() };
+    commit(&*local.ledger(), actor, Command::SetSettings { settings }).await.map(drop)
 }
 
 /// Asks the active node to remove this one.

@@ -66,7 +66,9 @@ pub(crate) async fn preflight(
     for address in &request.vip {
         match unfit(*address, &local.config.vip.driver, &members) {
             Some(why) => {
-                let detail = format!("{address} {why}; choose a free address in the subnet of the nodes");
+                let is_of_node = members.iter().any(|member| member.public_address == address.to_string());
+                let or = if is_of_node { ", or first give that node a new address" } else { "" };
+                let detail = format!("{address} {why}; choose a free address in the subnet of the nodes{or}");
                 tell(check("virtual address", Failed, detail));
             }
             None if ours.contains(&address.to_string()) => here.ours.push(*address),
@@ -128,7 +130,9 @@ pub(super) fn check(name: impl Into<String>, result: CheckResult, detail: impl I
 
 fn nodes(joined: &[Member], voters: usize, request: &Deploy, mode: PairMode) -> Check {
     let (result, detail): (_, String) = match (joined.len(), voters) {
-        (0, 1) if request.vip.is_empty() => (Warning, "no node has joined: this stays a stand-alone server".into()),
+        (0, 1) if request.vip.is_empty() && !request.names.is_empty() => {
+            (Warning, "no node has joined: this stays a stand-alone server".into())
+        }
         (0, 1) => {
             (Failed, "no node has joined; run `licraft ha invite`, then `licraft ha join` on the new node".into())
         }

@@ -10,6 +10,8 @@ use store::NodeInfo;
 const SHUTDOWN_WINDOW: Duration = Duration::from_mins(5);
 /// An election ends within this many leases, even if the witness must lead first.
 const ELECTION_LEASES: u32 = 8;
+/// A cluster that has no active node after this time waits for an operator or a fence command.
+const LONGEST_FAILOVER: Duration = Duration::from_secs(10);
 
 /// The cluster as `replica` knows it, for the judge.
 pub fn look(replica: &Replica) -> Facts {
@@ -164,8 +166,26 @@ pub(crate) fn whole_ms(time: Duration) -> u64 {
     u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
 }
 
-/// Whether products have a way to whichever node is active.
+/// Whether the cluster has been formed, so that each node that joins becomes a full member.
 #[must_use]
 pub fn is_deployed(settings: &Settings) -> bool {
+    has_shared_address(settings) || settings.named.contains_key(Settings::DIRECT)
+}
+
+/// Whether one address leads to whichever node is active.
+#[must_use]
+pub fn has_shared_address(settings: &Settings) -> bool {
     !settings.vip.is_empty() || settings.named.contains_key(Settings::NAMES)
+}
+
+/// Whether this node has lately lost sight of an active node, so that it may be the next one.
+#[must_use]
+pub fn is_failing_over(replica: &Replica) -> bool {
+    let timing = replica.timing();
+    let window = timing.extended(LONGEST_FAILOVER);
+    let role = replica.roles().borrow().clone();
+    match active_node(replica, false, role.leader).and_then(|active| replica.inbound().heard(active)) {
+        Some(heard) => (timing.lease() / 3..window).contains(&heard.elapsed()),
+        None => role.since.elapsed().is_ok_and(|age| age < window),
+    }
 }

@@ -72,15 +72,15 @@ impl Search<'_> {
         let state = self.replica.ledger().state();
         let port = self.config.https.product.port();
         let vip = state.settings().vip.first().and_then(|vip| vip.parse::<IpAddr>().ok());
-        let (address, shared) = match vip {
-            Some(vip) => (vip.to_string(), SocketAddr::new(vip, port).to_string()),
-            None => state.settings().names().into_iter().next().map(|name| (name.clone(), name))?,
-        };
+        let name = state.settings().names().into_iter().next();
+        let address = vip.map(|vip| vip.to_string()).or(name.clone());
+        let shared = vip.map(|vip| SocketAddr::new(vip, port).to_string()).or(name);
         if let Some(vip) = vip.filter(|_| self.config.vip.driver == VipDriver::Netlink) {
             match self.ask_link(vip, probes).await {
                 Ok(hardware) => {
                     let hardware = Some(hardware?);
-                    return Some(self.describe(address, hardware, self.ready_cluster(shared).await));
+                    let tag = self.ready_cluster(&SocketAddr::new(vip, port).to_string()).await;
+                    return Some(self.describe(vip.to_string(), hardware, tag));
                 }
                 Err(error) => tracing::debug!(%error, "only the product ports can show who holds the virtual IP"),
             }
@@ -89,10 +89,11 @@ impl Search<'_> {
         let me = self.replica.options().node_id;
         let others = state.members().filter(|member| member.node_id != me && !member.witness && !member.is_retired());
         let places = others.map(|member| with_port(&member.public_address, port));
-        let mut requests: FuturesUnordered<_> = places.chain([shared]).map(|place| self.ready_cluster(place)).collect();
-        while let Some(response) = requests.next().await {
+        let ask = |place: String| async move { (self.ready_cluster(&place).await, place) };
+        let mut requests: FuturesUnordered<_> = places.chain(shared).map(ask).collect();
+        while let Some((response, place)) = requests.next().await {
             if response.is_some() {
-                return Some(self.describe(address, None, response));
+                return Some(self.describe(address.unwrap_or(place), None, response));
             }
         }
         None
@@ -104,8 +105,8 @@ impl Search<'_> {
     }
 
     /// The tag of the cluster whose node is ready at `place`. A load balancer also answers without any node.
-    async fn ready_cluster(&self, place: String) -> Option<String> {
-        let response = timeout(PEER_PATIENCE, request_by_name(self.connector, &place, READY, &[])).await.ok()?.ok()?;
+    async fn ready_cluster(&self, place: &str) -> Option<String> {
+        let response = timeout(PEER_PATIENCE, request_by_name(self.connector, place, READY, &[])).await.ok()?.ok()?;
         if response.is_ok() { response.header(CLUSTER_HEADER).map(str::to_owned) } else { None }
     }
 

@@ -13,6 +13,7 @@ use license::{MAX_RESTORE_MARK, Member, Millis, State};
 use net::{AdminError, Kind};
 use pki::random;
 use pki::seal::Sealer;
+use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
 /// The newest applied state and the keys that it needs.
@@ -35,6 +36,29 @@ pub fn make_backup(local: &LocalMember) -> Result<Backup, AdminError> {
     let lag = lag.map(|(newest, silence_ms)| Lag { entries: newest.saturating_sub(applied.index), silence_ms });
     let manifest = Manifest::of(&state, applied, identity.file.name.clone(), (local.clock)(), lag);
     Ok(Backup { manifest, sealer, ca, state: (*state).clone() })
+}
+
+/// What to do so that the products in the backup `original` find this node. `None` if all of them do.
+#[must_use]
+pub fn warn_of_new_address(config: &Config, original: &State) -> Option<String> {
+    let hosts = original.product_hosts();
+    let usual = hosts.first()?;
+    let own = config.public_address();
+    if original.instance_count() == 0 || *usual == own || *usual == config.address.to_string() {
+        return None;
+    }
+    let way = match usual.parse::<IpAddr>() {
+        Err(_) => format!("point {usual} at this host"),
+        Ok(_) if original.settings().vip.contains(usual) => {
+            format!("let a standby join, and run `licraft ha deploy --vip {usual}`")
+        }
+        Ok(_) => format!("give this host the address {usual} and restart licraft"),
+    };
+    let who = if hosts.contains(&own) { "Products with an SDK before 0.7.0" } else { "Products" };
+    Some(format!(
+        "{who} will not find this server at {own}, because they look for it at {usual}. To change no product, {way}. \
+         Otherwise give each product the connection string from `licraft token list --reveal`."
+    ))
 }
 
 /// Prepares the data directory of a separate server. Keys and state come from the backup; name, addresses and cluster

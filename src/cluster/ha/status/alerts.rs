@@ -8,7 +8,7 @@ use crate::epoch::Conflict;
 use crate::joining::discovery::REPLACED;
 use crate::judge::{Facts, Member, Problem};
 use crate::member::LocalMember;
-use crate::observation::facts::{is_fresh, look};
+use crate::observation::facts::{is_deployed, is_fresh, look};
 use crate::observation::peer_errors::{self, Diagnosis};
 use crate::observation::sightings::{CopiedNode, Sightings, Stranger};
 use crate::twins::Twins;
@@ -178,7 +178,11 @@ fn address_lost(state: &State) -> Option<Alert> {
     let since = Millis(state.now().0.saturating_sub(LOSSES_WITHIN));
     let losses = state.role_changes().filter(|change| !change.planned && change.at >= since).count();
     let settings = state.settings();
-    let what = if settings.vip.is_empty() && !settings.names().is_empty() { "active node" } else { "virtual address" };
+    // The pauses of a stand-alone server are in the history too, but it has no cluster that could be degraded.
+    if state.has_interruptions() && !is_deployed(settings) {
+        return None;
+    }
+    let what = if settings.vip.is_empty() && is_deployed(settings) { "active node" } else { "virtual address" };
     let message = format!("The {what} was lost {losses} times within an hour.");
     let action = "Run `licraft ha history` to see the causes, for example a node that fails, is overloaded, or loses \
                   contact with the others.";

@@ -138,7 +138,7 @@ fn conflict(facts: &Facts) -> Option<(Situation<'_>, Vec<Step>)> {
     }
     if let Some(twin) = &facts.twin {
         let choices = twin.choices();
-        if choices.is_empty() {
+        if twin.is_silent() {
             let words = "The other one has stopped answering: check again in 10 s.";
             return Some((Situation::SilentTwin, vec![Step::new([Advice::new(Remedy::Wait, this)], words)]));
         }

@@ -97,6 +97,8 @@ pub struct Facts {
     pub(crate) newest_change: Millis,
     /// The name of its former data, while it copies that of the others.
     pub(crate) set_aside: Option<String>,
+    /// The messages of the alerts about products that know too few addresses.
+    pub(crate) stranded_products: Vec<String>,
 }
 
 /// The status of the cluster for the operator.
@@ -213,7 +215,11 @@ fn daemons(facts: &Facts) -> Vec<Daemon> {
     let daemon = |name: &str, active: bool, enabled: bool| Daemon { name: name.into(), active, enabled };
     vec![
         daemon("raft", running, true),
-        daemon("vip", facts.vip_held, !witness && (facts.names.is_empty() || !facts.vip.is_empty())),
+        daemon(
+            "vip",
+            facts.vip_held,
+            !witness && !(facts.vip.is_empty() && (facts.judged.deployed || !facts.names.is_empty())),
+        ),
         daemon("https", serving_here, !witness),
         daemon("sync", serving_here && facts.sync_enabled, !witness),
     ]

@@ -6,7 +6,7 @@ use crate::judge;
 use crate::member::LocalMember;
 use crate::observation::facts::{look, node_info, whole_ms};
 use config::Config;
-use license::{Millis, State};
+use license::{AlertKind, Millis, State};
 use machine::Resources;
 use proto::admin::{NameCheck, NameState};
 use raft::{Leaving, Outcome, PeerStatus, REPORT_FRESH, Replica, ReplicaStatus};
@@ -111,6 +111,11 @@ fn in_mode(mode: Mode, config: &Config, state: &State) -> Facts {
         twin: None,
         newest_change: state.now(),
         set_aside: None,
+        stranded_products: state
+            .alerts()
+            .filter(|alert| alert.key.kind == AlertKind::ProductsStranded)
+            .map(|alert| alert.message.clone())
+            .collect(),
     }
 }
 

@@ -81,10 +81,7 @@ pub(super) fn for_problem(
             Some(active) if judged.others().all(|other| other.witness) => {
                 Step::new([Advice::new(Remedy::Repair, &active.name)], ADD_STANDBY)
             }
-            Some(active) => Step::new(
-                [Advice::new(Remedy::Deploy, &active.name)],
-                "Run `licraft ha deploy --vip ADDRESS`, or with --name HOST.",
-            ),
+            Some(active) => Step::new([Advice::new(Remedy::Deploy, &active.name)], "Run `licraft ha deploy`."),
             None => Step::implied(advice(Remedy::Wait)),
         },
         Problem::Stopped => diagnosed().unwrap_or_else(|| start_cluster(&[member])),
@@ -119,6 +116,7 @@ pub(super) fn for_problem(
             None => Step::implied(advice(Remedy::Wait)),
         },
         Problem::Starves(_) => Step::new([advice(Remedy::CheckNetwork)], CHECK_PRIVATE),
+        Problem::Unreached(_) if has_vip && is_misplaced(member) => for_misplaced_vip(judged, member),
         Problem::Unreached(_) => {
             let (action, words) = way_to_products(judged, member, has_vip);
             Step::new([advice(action)], format!("{name}: {words}"))
@@ -136,11 +134,32 @@ fn start_cluster(members: &[&Member]) -> Step {
     Step::new(advice, format!("Run `licraft ha start` on {}.", names(members)))
 }
 
+fn is_misplaced(member: &Member) -> bool {
+    member.probing.as_ref().is_some_and(|own| own.misplaced.is_some())
+}
+
+/// The step for a member that is not in the subnet of the virtual IP.
+fn for_misplaced_vip(judged: &judge::Facts, member: &Member) -> Step {
+    let mut data_nodes = judged.members.iter().filter(|other| other.here && !other.witness && !other.retired);
+    let Some(active) = judged.active_member() else { return Step::implied(Advice::new(Remedy::Wait, &member.name)) };
+    let deploy = format!("run `licraft ha deploy --vip ADDRESS` on {}", active.name);
+    if data_nodes.all(is_misplaced) {
+        let words =
+            format!("The nodes have left the subnet of the virtual IP: choose a free address in theirs, and {deploy}.");
+        return Step::new([Advice::new(Remedy::Deploy, &active.name)], words);
+    }
+    let words = format!(
+        "Give {} an address in the subnet of the virtual IP, or move the other data nodes too and {deploy}.",
+        member.name
+    );
+    Step::new([Advice::new(Remedy::CheckNetwork, &member.name)], words)
+}
+
 /// The step for a member that products cannot reach.
 fn way_to_products(judged: &judge::Facts, member: &Member, has_vip: bool) -> (Remedy, &'static str) {
     if judged.unbalanced(member).is_some() {
         (Remedy::CheckLoadBalancer, CHECK_BALANCER)
-    } else if !has_vip && member.probing.as_ref().is_some_and(|own| own.misplaced.is_some()) {
+    } else if !has_vip && is_misplaced(member) {
         (Remedy::Repair, "Check the chart's Role, and that pods may reach the API server.")
     } else {
         (Remedy::CheckNetwork, CHECK_PUBLIC)

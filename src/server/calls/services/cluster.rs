@@ -227,7 +227,9 @@ impl proto::calls::Cluster for Service {
     }
 
     async fn preflight(&self, request: Request<PreflightRequest>) -> Result<PreflightReply, AdminError> {
-        let (cluster, _) = self.verbs(&request)?;
+        // The checks change nothing, so a data node may ask for them before its move is acknowledged.
+        let is_data_node = matches!(member(&request), Ok((_, false)));
+        let (cluster, _) = if is_data_node { self.member_verbs(&request)? } else { self.verbs(&request)? };
         let tiebreaker_hardware = match tiebreaker(&request.get_ref().tiebreaker)? {
             Some(address) => cluster.find_tiebreaker(address).await?,
             None => String::new(),

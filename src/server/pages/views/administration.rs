@@ -127,6 +127,8 @@ fn lost(state: &State, now: Millis) -> Facts {
     let cause = |change: &RoleChange| match (change.planned, change.cause.starts_with("took over from ")) {
         (true, true) => "Switchover",
         (false, true) => "Failover",
+        (false, false) if change.cause == calls::CAUSE_PAUSED => "Pause",
+        (false, false) if change.cause == calls::CAUSE_UNREACHED => "Network",
         (false, false) => "No quorum",
         (true, false) if change.cause == "no other node took over" => "Failed switchover",
         (true, false) => "Start or promotion",

@@ -183,20 +183,25 @@ fn deploy_fields(state: &State) -> Vec<Field> {
     let mut fields = vec![
         field("vip", "Virtual IP")
             .value(state.settings().vip.join(","))
-            .hint("An unused IP address in the subnet of both nodes. Products use it in their URL."),
+            .hint(
+                "An unused IP address in the subnet of both nodes. It is optional, because products find the active \
+                 node themselves. A tiebreaker and products with an SDK before 0.7.0 need it.",
+            ),
         field("interface", "Interface").hint("Leave empty to use the interface in that subnet."),
         field("tiebreaker", "Tiebreaker").hint(
             "For two nodes without a witness: a router in that subnet, with which the standby takes over by itself. \
              It must not fail together with either node, and must not be a VRRP or HSRP address. Leave empty to keep the current setting.",
         ),
         field("names", "Names").value(state.settings().names().join(",")).hint(
-            "For a load balancer or DNS failover: HOST or HOST:PORT, separated by commas. A virtual IP is then \
-             optional.",
+            "For a load balancer or DNS failover: HOST or HOST:PORT, separated by commas.",
         ),
     ];
     fields.extend((!state.settings().shared_hosts().is_empty() || common_name_by_hand(state).is_some()).then(|| {
-        field("change", "Change the virtual IP or a name. Products that use the old address lose their connection.")
-            .kind("checkbox")
+        field(
+            "change",
+            "Change the virtual IP or a name. Products that know only the old address lose their connection.",
+        )
+        .kind("checkbox")
     }));
     fields
 }
@@ -262,8 +267,10 @@ async fn deploy(Of(app): Of<Arc<App>>, Posted { viewer, mut form }: Posted) -> A
             dry_run: false,
             tiebreaker: form.text("tiebreaker"),
         };
-        if asked.vip.is_empty() && asked.names.is_empty() {
-            return Err(AdminError::new(Kind::Invalid, "enter a virtual IP or a name").at("vip"));
+        if asked.vip.is_empty() && asked.names.is_empty() && !old.shared_hosts().is_empty() {
+            return Err(
+                AdminError::new(Kind::Invalid, "enter a virtual IP or a name to replace the present one").at("vip")
+            );
         }
         let moves = !old.vip.is_empty() && old.vip != asked.vip;
         if (moves || old.names().iter().any(|name| !asked.names.contains(name))) && form.text("change").is_empty() {
@@ -276,7 +283,7 @@ async fn deploy(Of(app): Of<Arc<App>>, Posted { viewer, mut form }: Posted) -> A
         if moves {
             return change_address(&app, &viewer, asked).await;
         }
-        let done = if asked.vip.is_empty() { Done::Named } else { Done::Deployed };
+        let done = if asked.vip.is_empty() && !asked.names.is_empty() { Done::Named } else { Done::Deployed };
         run_deploy(&app, viewer.look(asked)).await?;
         Ok(done.at(if clustered(&app.state()) { "/high-availability" } else { "/network" }))
     };

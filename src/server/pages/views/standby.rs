@@ -5,10 +5,13 @@ use crate::App;
 use crate::assets::Assets;
 use crate::view::page;
 use askama::Template;
-use axum::response::Response;
-use calls::{ClusterState, ClusterStatus, NodeRole};
+use axum::response::{IntoResponse, Redirect, Response};
+use calls::{ClusterState, ClusterStatus, NodeRole, NodeStatus};
 use http::StatusCode;
-use http::header::{HeaderValue, RETRY_AFTER};
+use http::header::{HOST, HeaderValue, RETRY_AFTER};
+use http::request::Parts;
+use http::uri::{Authority, PathAndQuery};
+use license::Settings;
 
 /// After how many seconds to try again. A change of the active node takes about one second.
 const RETRY_SECONDS: u64 = 2;
@@ -25,15 +28,24 @@ struct StandbyPage {
     nodes: Vec<NodeView>,
 }
 
-pub async fn show(app: &App) -> Response {
+/// `is_navigation` is false for the automatic refresh of an open page, and for a form.
+pub async fn show(app: &App, request: &Parts, is_navigation: bool) -> Response {
     let advised = app.context.service.advised_status().await;
     let headline = Headline::of(&advised);
     let status = advised.status;
     let active = active(&status);
+    let shared_url = (app.context.vip_url)();
+    let own_url = active.and_then(|node| url_of(node, request));
+    // Without a shared address, each bookmark leads to a standby sooner or later.
+    if let (None, Some(url), true) = (&shared_url, &own_url, is_navigation) {
+        let path = request.uri.path_and_query().map_or("/", PathAndQuery::as_str);
+        return Redirect::temporary(&format!("{url}{path}")).into_response();
+    }
+    let active = active.map(|node| node.name.clone());
     let template = StandbyPage {
         assets: Assets,
         title: title(&status, active.as_deref()),
-        vip_url: active.as_ref().and_then(|_| (app.context.vip_url)()),
+        vip_url: active.as_ref().and(shared_url.or(own_url)),
         active,
         headline,
         verdict: status.verdict.clone(),
@@ -45,9 +57,17 @@ pub async fn show(app: &App) -> Response {
 }
 
 /// The active node, if it is another one. This node does not serve, even if its status says that it is active.
-fn active(status: &ClusterStatus) -> Option<String> {
-    let active = status.nodes.iter().find(|n| n.role == NodeRole::Active && n.name != status.this_node);
-    active.map(|n| n.name.clone())
+fn active(status: &ClusterStatus) -> Option<&NodeStatus> {
+    status.nodes.iter().find(|n| n.role == NodeRole::Active && n.name != status.this_node)
+}
+
+/// The web UI of `node`. All nodes use the same port.
+fn url_of(node: &NodeStatus, request: &Parts) -> Option<String> {
+    let authority = match request.headers.get(HOST) {
+        Some(host) => Authority::try_from(host.as_bytes()).ok()?,
+        None => request.uri.authority()?.clone(),
+    };
+    Some(format!("https://{}", Settings::address_of(&node.public_address, authority.port_u16().unwrap_or(443))))
 }
 
 fn title(status: &ClusterStatus, active: Option<&str>) -> String {
