@@ -1,11 +1,17 @@
 //! Episodes with a restore.
 
+use crate::episodes::copy_directory;
+use crate::faults::{PARTITION, all_routes, impair};
 use crate::node::Node;
-use crate::world::{FAILOVER_LIMIT, SECOND, World};
+use crate::world::{FAILOVER_LIMIT, SECOND, World, note};
 use anyhow::{Result, ensure};
 use proto::admin::{ClusterState, ClusterStatus, PeerCause, Remedy};
 use std::collections::BTreeSet;
+use std::path::Path;
 use tokio::time::sleep;
+
+/// A copy of the first node's disk, from before the other nodes joined.
+pub const FIRST_IMAGE: &str = "first-image";
 
 /// Returns the writes that the backup must contain.
 async fn save(world: &World) -> Result<BTreeSet<String>> {
@@ -71,5 +77,40 @@ pub async fn restore_beside_original(world: &World) -> Result<()> {
     }
     // Whichever side the operator keeps has these.
     world.history.accept_data_loss(saved);
+    Ok(())
+}
+
+/// No product may take a response from the old copy, even while the cluster cannot reach that copy to stop it.
+pub async fn old_image(world: &World) -> Result<()> {
+    // After a restore, the image belongs to another cluster.
+    if world.history.generation() != Some(0) {
+        return Ok(());
+    }
+    let first = &world.nodes[0];
+    let outage = first.terminate().await?;
+    world.until_served("another node serves").await?;
+    let active = world.need_active().await?;
+    first.discarded.set(true);
+    if world.chance(0.5) {
+        active.run(&format!("ha remove {first} --yes")).await?;
+    }
+    note(format!("restore {first} from its first image"));
+    std::fs::remove_dir_all(first.data_directory())?;
+    copy_directory(Path::new(FIRST_IMAGE), &first.data_directory())?;
+    first.runs_old_image.set(true);
+    let cut = if world.chance(0.5) { all_routes(world, first) } else { Vec::new() };
+    let to_nodes =
+        Vec::from_iter(cut.into_iter().filter(|route| ![route.from, route.to].contains(&crate::world::CLIENT_HOST)));
+    let boot = async { drop(outage) };
+    tokio::join!(biased; impair(&to_nodes, PARTITION, 15 * SECOND), boot);
+
+    for node in [active, first] {
+        world.until_verdict(node, "old copy of its disk").await?;
+    }
+    ensure!(!world.is_ready(&first.public_ip()).await, "the old copy still serves");
+    world.until_alert(active, "split-brain", true).await?;
+    world.pick([active, first]).run("ha resolve --keep original --yes").await?;
+    world.until_status(first, "that it has no data", |status| status.cluster() == ClusterState::Uninitialised).await?;
+    first.runs_old_image.set(false);
     Ok(())
 }

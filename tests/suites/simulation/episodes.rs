@@ -1,6 +1,7 @@
 //! A run is a series of episodes. Each begins with a normal cluster, and the operator must make it normal again.
 
 use crate::faults::{Fault, PARTITION, all_routes, impair, isolation};
+use crate::gaps::Baseline;
 use crate::moments::{self, Moment};
 use crate::node::{Node, Outage};
 use crate::operator::Operator;
@@ -71,6 +72,8 @@ pub enum Episode {
     Restore,
     /// A backup is restored on one node while the others are off, and they come back
     RestoreBesideOriginal,
+    /// The first host is restored from a disk image that is older than the cluster, perhaps after its removal
+    OldImage,
     /// Nodes restart with each other's addresses
     SwappedAddresses,
     /// The cluster's name stops working
@@ -87,6 +90,7 @@ impl Episode {
         match self {
             Self::NameFailure | Self::UnlistedNode | Self::BootWithoutDns => Some(Access::Balancer),
             Self::SuspendedLeader => Some(Access::Vip),
+            Self::OldImage => Some(Access::Direct),
             _ => None,
         }
     }
@@ -102,16 +106,27 @@ pub async fn run(options: &Options) -> Result<()> {
     let world = setup::start_nodes(options)?;
     let mut faults = world.shuffled(Fault::value_variants().iter().copied().filter(|fault| fault.fits(world.access)));
     faults.truncate(world.pick(2..=10));
-    let token = setup::deploy(world, options.queue).await?;
+    let token = setup::license(world, options.queue).await?;
+    let mut first_products = None;
+    if world.access == Access::Direct {
+        first_products = Some(Products::start(world, &token).await?);
+        copy_directory(&world.nodes[0].data_directory(), Path::new(disasters::FIRST_IMAGE))?;
+    }
+    setup::deploy(world).await?;
     Operator::new(world).restore_cluster().await?;
-    let products = Products::start(world, &token).await?;
+    let products = match first_products {
+        Some(products) => products,
+        None => Products::start(world, &token).await?,
+    };
     world.data_nodes().for_each(|node| spawn(history::administer(world, node)));
     if options.queue {
         queue::check(world, &token).await?;
     }
     if let Some(story) = story {
+        let baseline = Baseline::take(world).await?;
         story.tell(world).await?;
         Operator::new(world).restore_cluster().await?;
+        baseline.check(world).await?;
     }
     for _ in 0..options.episodes {
         let possible = Episode::value_variants()
@@ -126,6 +141,7 @@ pub async fn run(options: &Options) -> Result<()> {
         let any = if world.chance(0.5) { common } else { *world.pick(possible) };
         let episode = options.episode.unwrap_or(any);
         note(format!("episode {episode:?}"));
+        let baseline = Baseline::take(world).await?;
         sleep(world.millis(1, 2_000)).await;
         match episode {
             Episode::Storm => storm(world, &faults).await?,
@@ -152,12 +168,14 @@ pub async fn run(options: &Options) -> Result<()> {
             Episode::LossyLink => partitions::lossy_link(world).await?,
             Episode::Restore => disasters::restore(world).await?,
             Episode::RestoreBesideOriginal => disasters::restore_beside_original(world).await?,
+            Episode::OldImage => disasters::old_image(world).await?,
             Episode::SwappedAddresses => names::swapped_addresses(world).await?,
             Episode::NameFailure => names::name_failure(world).await?,
             Episode::UnlistedNode => names::unlisted_node(world).await?,
             Episode::BootWithoutDns => names::boot_without_dns(world).await?,
         }
         Operator::new(world).restore_cluster().await?;
+        baseline.check(world).await?;
     }
     let roles = async {
         if options.episodes > 0 && options.episode.is_none() { unattended::roles_stay(world).await } else { Ok(()) }

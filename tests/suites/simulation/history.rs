@@ -74,7 +74,7 @@ impl History {
         let request = CreateVirtualAccountRequest { name: name.clone(), ..Default::default() };
         let mut client = VirtualAccountsClient::new(node.admin.clone());
         let acknowledged = matches!(timeout(6 * SECOND, client.create(request)).await, Ok(Ok(_)));
-        if acknowledged && self.is_current(generation) {
+        if acknowledged && self.is_current(generation) && !node.runs_old_image.get() {
             self.durable.borrow_mut().insert(name);
             Moment::Commit.signal(node);
         }

@@ -46,7 +46,7 @@ pub async fn suspended_leader(world: &World, token: &str) -> Result<()> {
         sleep(duration).await;
         control(Control::ClockDrift { host, ppm: 0 });
         control(Control::Freeze(host, false));
-        let renewal = timeout(SECOND, products::drive(world, &product, Call::RenewSeats, None)).await;
+        let renewal = timeout(SECOND, products::drive_at(world, &product, Call::RenewSeats, active)).await;
         ensure!(!matches!(renewal, Ok(Ok(()))), "{active} has renewed a seat without a quorum");
         Ok(())
     };

@@ -10,6 +10,7 @@ mod dns;
 mod durability;
 mod episodes;
 mod faults;
+mod gaps;
 mod history;
 mod leases;
 mod moments;

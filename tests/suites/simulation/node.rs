@@ -43,6 +43,7 @@ pub struct Node {
     pub may_fail: Cell<bool>,
     /// Whether it has lost its disk or may have been removed, since the cluster was last normal.
     pub discarded: Cell<bool>,
+    pub runs_old_image: Cell<bool>,
 }
 
 /// Keeps the service manager from starting the node until this is dropped.
@@ -76,6 +77,7 @@ impl Node {
             lacks_store: Cell::default(),
             may_fail: Cell::default(),
             discarded: Cell::default(),
+            runs_old_image: Cell::default(),
         };
         node.move_to(host)?;
         node.announce(true)?;

@@ -101,6 +101,6 @@ pub async fn lossy_link(world: &World) -> Result<()> {
     let before = world.activations();
     impair(&lossy, Link { loss: world.pick([0.3, 0.3, 0.5]), ..Link::default() }, 45 * SECOND).await;
     let interruptions = world.activations() - before;
-    ensure!(!continues || interruptions <= 5, "the service was interrupted {interruptions} times");
+    ensure!(!continues || interruptions <= 3, "the service was interrupted {interruptions} times");
     Ok(())
 }

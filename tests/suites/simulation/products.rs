@@ -2,7 +2,7 @@
 
 use crate::node::Node;
 use crate::setup::VENDOR_ROOT;
-use crate::world::{SECOND, World, note, spawn};
+use crate::world::{SECOND, World, note, or_fail, spawn};
 use agent::{Action, AgentError, Call, Core, Event, Failure, LicenseCount, Now, Request, Setup};
 use anyhow::{Result, ensure};
 use proto::admin::ListLicensesRequest;
@@ -22,6 +22,8 @@ pub const SEATS: License = License { tag: "SEAT", quantity: 3 };
 /// Seats for which nobody competes.
 pub const SPARE: License = License { tag: "SPARE", quantity: 100 };
 pub const SEAT_LEASE: Duration = Duration::from_secs(15);
+/// How long the SDKs wait for a response.
+const SILENCE: Duration = Duration::from_secs(2);
 const QUEUE_LIMIT_MS: u64 = 60_000;
 
 struct Product {
@@ -190,7 +192,7 @@ impl Product {
     }
 }
 
-/// A new product with a seat, which always calls this node.
+/// A new product with a seat from this node.
 pub async fn seated_at(world: &World, node: &Node, token: &str) -> Result<RefCell<Core>> {
     let core = RefCell::new(open_at(&node.public_ip(), &[&format!("sn=spare-{}", now().wall)])?);
     let seat = LicenseCount { tag: SPARE.tag.into(), count: 1 };
@@ -207,7 +209,7 @@ pub fn open(world: &World, settings: &[&str]) -> Result<Core> {
 }
 
 fn open_at(host: &str, settings: &[&str]) -> Result<Core> {
-    let own = [format!("url=https://{host}/SmartTransport"), format!("root={}", std::fs::read_to_string(VENDOR_ROOT)?)];
+    let own = [format!("url={}", url_of(host)), format!("root={}", std::fs::read_to_string(VENDOR_ROOT)?)];
     let common = ["pid=SIM", "product_type=Solver", "software_version=1", "timeout_ms=5000"];
     let all = own.iter().map(String::as_str).chain(common).chain(settings.iter().copied());
     Ok(Core::open_with(None, Setup::parse(all)?, now())?)
@@ -215,25 +217,62 @@ fn open_at(host: &str, settings: &[&str]) -> Result<Core> {
 
 /// Carries out one call of an agent.
 pub async fn drive(world: &World, core: &RefCell<Core>, call: Call, wait_ms: Option<u64>) -> Result<(), AgentError> {
+    drive_to(world, core, (call, wait_ms), None).await
+}
+
+/// The same, but each request goes to `node`, whichever address the agent chooses.
+pub async fn drive_at(world: &World, core: &RefCell<Core>, call: Call, node: &Node) -> Result<(), AgentError> {
+    drive_to(world, core, (call, None), Some(url_of(&node.public_ip()))).await
+}
+
+fn url_of(host: &str) -> String {
+    format!("https://{host}/SmartTransport")
+}
+
+async fn drive_to(
+    world: &World,
+    core: &RefCell<Core>,
+    (call, wait_ms): (Call, Option<u64>),
+    fixed_url: Option<String>,
+) -> Result<(), AgentError> {
     let mut event = Event::Call(call);
+    let mut last_url = None;
     loop {
         let action = core.borrow_mut().step_waiting(event, wait_ms, now());
         event = match action {
             Action::Save | Action::Write(_) => Event::Saved,
-            Action::Send(request) => send(world, request).await,
+            Action::Send(mut request) => {
+                request.url = fixed_url.clone().unwrap_or(request.url);
+                let url = last_url.insert(request.url.clone());
+                let began = Instant::now();
+                let event = send(world, request).await;
+                let has_succeeded = matches!(event, Event::Answer { status: ..500, .. });
+                if fixed_url.is_none() {
+                    world.gaps.note(url, began, has_succeeded, &core.borrow().urls());
+                }
+                event
+            }
             Action::Wait(ms) => {
                 sleep(Duration::from_millis(ms)).await;
                 Event::Waited
             }
-            Action::Done(result) => return result,
+            Action::Done(result) => {
+                let is_source = |node: &&Node| last_url == Some(url_of(&node.public_ip()));
+                if let Some(old) =
+                    world.nodes.iter().find(is_source).filter(|node| node.runs_old_image.get() && result.is_ok())
+                {
+                    or_fail::<()>(Err(anyhow::anyhow!("a product has taken a response from the old image of {old}")));
+                }
+                return result;
+            }
         };
     }
 }
 
 /// Some requests arrive a second time, later.
 async fn send(world: &World, request: Request) -> Event {
-    let post = world.https.post(request.url).header("content-type", agent::message::JOSE_JSON);
-    let post = post.body(request.body).timeout(Duration::from_millis(request.timeout_ms));
+    let post = world.product_https.post(request.url).header("content-type", agent::message::JOSE_JSON);
+    let post = post.body(request.body).timeout(Duration::from_millis(request.timeout_ms).min(SILENCE));
     if let Some(duplicate) = post.try_clone().filter(|_| rand::random_bool(0.1)) {
         tokio::task::spawn_local(async {
             sleep(SECOND.mul_f64(rand::random_range(0.0..5.0))).await;

@@ -39,6 +39,8 @@ pub enum Access {
     Balancer,
     /// The same, but each node routes the balancer's address to itself
     Passthrough,
+    /// No shared address. The products are older than the cluster, and have been given only the first node
+    Direct,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
@@ -57,17 +59,30 @@ impl Access {
         matches!(self, Self::Hook)
     }
 
+    /// Whether the nodes alone decide when products are served.
+    pub const fn is_under_control(self) -> bool {
+        matches!(self, Self::Vip | Self::Bind | Self::Direct)
+    }
+
+    /// The host that products are given.
     pub fn host(self) -> String {
-        if self.has_balancer() { dns::NAME.to_owned() } else { VIP.ip().to_string() }
+        match self {
+            Self::Balancer | Self::Passthrough => dns::NAME.to_owned(),
+            Self::Vip | Self::Bind | Self::Hook => VIP.ip().to_string(),
+            Self::Direct => "10.0.0.1".to_owned(),
+        }
     }
 
     pub fn deploy_command(self) -> String {
+        if self == Self::Direct {
+            return "ha deploy --yes".to_owned();
+        }
         format!("ha deploy --yes --{} {}", if self.has_balancer() { "name" } else { "vip" }, self.host())
     }
 
     fn configuration(self, node: &str) -> String {
         match self {
-            Self::Vip => String::new(),
+            Self::Vip | Self::Direct => String::new(),
             Self::Bind => "vip.driver = 'bind'".to_owned(),
             Self::Hook => {
                 let [add, remove] = ["add", "remove"].map(agents::command);
@@ -108,13 +123,15 @@ impl Topology {
 pub fn start_nodes(options: &Options) -> Result<&'static World> {
     rustls::crypto::aws_lc_rs::default_provider().install_default().map_err(|_| anyhow!("TLS is already set up"))?;
     // The agents verify the signature of each response.
-    let https = reqwest::Client::builder().tls_danger_accept_invalid_certs(true).http1_only().no_proxy().build()?;
+    let client = || reqwest::Client::builder().tls_danger_accept_invalid_certs(true).http1_only().no_proxy();
     let rng = RefCell::new(SeedableRng::seed_from_u64(options.seed));
     let mut world = World {
         nodes: Vec::new(),
         history: History::default(),
         rng,
-        https,
+        gaps: Default::default(),
+        https: client().build()?,
+        product_https: client().connect_timeout(Duration::from_millis(400)).build()?,
         access: Access::Vip,
         pair: None,
         has_fence: false,
@@ -159,7 +176,7 @@ pub fn start_nodes(options: &Options) -> Result<&'static World> {
 
 /// Completes the options with seeded choices.
 fn choose_cluster(world: &mut World, options: &Options) -> Topology {
-    use Access::{Balancer, Bind, Hook, Passthrough, Vip};
+    use Access::{Balancer, Bind, Direct, Hook, Passthrough, Vip};
     use PairMode::{Continue, Strict, Tiebreaker};
     let any = world.pick([Topology::Witness, Topology::Witness, Topology::Two, Topology::Two, Topology::Three]);
     let needs_pair = options.pair.is_some() || options.episode.is_some_and(Episode::needs_pair);
@@ -167,8 +184,8 @@ fn choose_cluster(world: &mut World, options: &Options) -> Topology {
     let is_pair = topology == Topology::Two;
     let any = match options.pair {
         Some(Tiebreaker) => Vip,
-        _ if is_pair => world.pick([Vip, Vip, Vip, Vip, Vip, Hook, Balancer, Passthrough]),
-        _ => world.pick([Vip, Vip, Bind, Bind, Hook, Balancer, Balancer, Passthrough]),
+        _ if is_pair => world.pick([Vip, Vip, Vip, Vip, Vip, Hook, Balancer, Passthrough, Direct]),
+        _ => world.pick([Vip, Vip, Bind, Bind, Hook, Balancer, Balancer, Passthrough, Direct]),
     };
     world.access = options.access.or(options.episode.and_then(Episode::access)).unwrap_or(any);
     let any = world.pick([Strict, Continue, Continue, Tiebreaker, Tiebreaker]);
@@ -181,8 +198,8 @@ fn choose_cluster(world: &mut World, options: &Options) -> Topology {
     topology
 }
 
-/// Returns a registration token.
-pub async fn deploy(world: &World, with_queue: bool) -> Result<String> {
+/// Sets up the first node, and returns a registration token.
+pub async fn license(world: &World, with_queue: bool) -> Result<String> {
     let first = &world.nodes[0];
     let registration_code = sell(with_queue).await?;
     let mut serve = command(&format!("central serve --dir central --listen {CENTRAL}"));
@@ -191,6 +208,16 @@ pub async fn deploy(world: &World, with_queue: bool) -> Result<String> {
         .eventually("all nodes run", 10 * SECOND, async || Ok(world.statuses().await.len() == world.nodes.len()))
         .await?;
     first.run("init").await?;
+    first.run(&format!("settings set vendor-root @{VENDOR_ROOT}")).await?;
+    first.run(&format!("settings set central-url https://{CENTRAL}")).await?;
+    let customer = "--smart-account Corp --virtual-account Site --requested-by admin";
+    first.run(&format!("account request Site {customer} --code {registration_code}")).await?;
+    first.run("account approve Site").await?;
+    field(&first.run("token create -o json").await?, "token")
+}
+
+pub async fn deploy(world: &World) -> Result<()> {
+    let first = &world.nodes[0];
     for node in world.others(first) {
         operator::provision(node, first).await?;
     }
@@ -200,13 +227,7 @@ pub async fn deploy(world: &World, with_queue: bool) -> Result<String> {
         Some(PairMode::Tiebreaker) => deploy += &format!(" --tiebreaker {}", gateway()),
         Some(PairMode::Continue) | None => {}
     }
-    first.run(&deploy).await?;
-    first.run(&format!("settings set vendor-root @{VENDOR_ROOT}")).await?;
-    first.run(&format!("settings set central-url https://{CENTRAL}")).await?;
-    let customer = "--smart-account Corp --virtual-account Site --requested-by admin";
-    first.run(&format!("account request Site {customer} --code {registration_code}")).await?;
-    first.run("account approve Site").await?;
-    field(&first.run("token create -o json").await?, "token")
+    first.run(&deploy).await.map(drop)
 }
 
 /// Returns the customer's registration code.

@@ -322,7 +322,7 @@ async fn served_within(world: &World, limit: Duration) -> Result<()> {
     let began = Instant::now();
     // The old lease must end first.
     tokio::time::sleep(limit.min(7 * STEP)).await;
-    while tokio::time::timeout(STEP, world.is_ready(&world.access.host())).await != Ok(true) {
+    while tokio::time::timeout(STEP, world.is_reachable()).await != Ok(true) {
         ensure!(began.elapsed() < limit, "no node serves");
         tokio::time::sleep(STEP / 5).await;
     }

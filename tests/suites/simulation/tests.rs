@@ -62,6 +62,12 @@ mod simulation {
     }
 
     #[test]
+    fn products_find_the_active_node_but_never_an_old_image() {
+        campaign("--topology=witness --access=direct", 1300, seeds(1, 4));
+        simulate(&format!("1 --seeds={} --episodes=1 --episode=old-image", seeds(4, 12)));
+    }
+
+    #[test]
     fn three_nodes_stay_safe_and_recover() {
         campaign("--topology=three --access=vip", 3000, seeds(1, 2));
         campaign("--topology=three", 3100, seeds(1, 2));

@@ -2,10 +2,12 @@
 
 use crate::agents::Agents;
 use crate::balancer::Balancer;
+use crate::gaps::Gaps;
 use crate::history::History;
 use crate::node::Node;
 use crate::setup::{Access, PairMode};
 use anyhow::{Context, Result, ensure};
+use futures::stream::{FuturesUnordered, StreamExt};
 use proto::admin::{ClusterStatus, NodeRole};
 use rand::RngExt;
 use rand::rngs::Xoshiro256PlusPlus;
@@ -41,9 +43,12 @@ const COMMAND_TIMEOUT: Duration = Duration::from_secs(90);
 pub struct World {
     pub nodes: Vec<Node>,
     pub history: History,
+    pub gaps: Gaps,
     /// Only for the choice of faults, so that a change in licraft alters a seed's faults as little as possible.
     pub rng: RefCell<Xoshiro256PlusPlus>,
     pub https: reqwest::Client,
+    /// The same with the timeout of an agent for its connections.
+    pub product_https: reqwest::Client,
     pub access: Access,
     /// The mode with which a pair is deployed.
     pub pair: Option<PairMode>,
@@ -119,6 +124,21 @@ impl World {
         ready.is_ok_and(|response| response.status().is_success())
     }
 
+    /// Whether the way of the products leads to a node that is ready.
+    pub async fn is_reachable(&self) -> bool {
+        if self.access != Access::Direct {
+            return self.is_ready(&self.access.host()).await;
+        }
+        let mut checks: FuturesUnordered<_> =
+            self.data_nodes().map(async |node| self.is_ready(&node.public_ip()).await).collect();
+        while let Some(is_ready) = checks.next().await {
+            if is_ready {
+                return true;
+            }
+        }
+        false
+    }
+
     pub async fn while_idle(&self) {
         while self.is_idle.get() {
             sleep(SECOND).await;
@@ -161,7 +181,7 @@ impl World {
 
     /// Whether the products' address is ready, and a change commits.
     pub async fn serves(&self) -> bool {
-        if !self.is_ready(&self.access.host()).await {
+        if !self.is_reachable().await {
             return false;
         }
         let Some((active, _)) = self.active().await else { return false };
