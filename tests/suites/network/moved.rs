@@ -2,7 +2,7 @@
 
 use std::process::Command;
 use testkit::cluster::{Cluster, PRIMARY, SECONDARY, THIRD, VIP, WITNESS, until};
-use testkit::lab::PUBLIC;
+use testkit::lab::{FAR, PUBLIC};
 
 trait Moving {
     /// Gives a host and its node file other addresses while the node is off: `10.77.0.10` becomes `10.77.0.110`.
@@ -80,6 +80,26 @@ fn after_a_move_of_all_nodes_one_of_them_is_told_where_the_others_are() {
     }
     assert!(cluster.run(SECONDARY, &["settings", "get", "message-of-the-day"]).contains("before the move"));
     assert_eq!(cluster.ready(VIP), Some(200));
+}
+
+#[test]
+fn after_a_move_into_another_subnet_the_advice_is_a_new_virtual_ip() {
+    let mut cluster = Cluster::two_alone();
+    cluster.add_router();
+    [SECONDARY, PRIMARY].into_iter().for_each(|node| cluster.kill(node));
+    [SECONDARY, PRIMARY].into_iter().for_each(|node| cluster.start_at(node, FAR, 100));
+    cluster.status(PRIMARY, "the command", |status| status["verdict"].as_str().unwrap().contains("ha set-address"));
+    cluster.run(PRIMARY, &["ha", "set-address", SECONDARY, "10.78.0.110"]);
+    let advises = |status: &serde_json::Value| status["advice"][0]["action"] == "deploy";
+    let status = cluster.status(PRIMARY, "the advice", advises);
+    let verdict = status["verdict"].as_str().unwrap();
+    assert!(verdict.contains("`licraft ha deploy --vip ADDRESS`") && !verdict.contains("firewall"), "{verdict}");
+    let active = status["advice"][0]["node"].as_str().unwrap();
+    until("both moves are recorded", || cluster.run(active, &["alert", "list"]).matches("has moved").count() == 2);
+    let vip = format!("{FAR}12");
+    cluster.run(active, &["ha", "deploy", "--vip", &vip, "--yes"]);
+    cluster.normal();
+    assert_eq!(cluster.ready(&vip), Some(200));
 }
 
 #[test]

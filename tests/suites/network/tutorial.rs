@@ -72,17 +72,13 @@ fn six_commands_license_a_product_and_three_more_add_a_standby() {
     let (connect, product) = chapter(PAGE, "The customer").split_once("### 6.").unwrap();
     site.follow(product, &[CLIENT]);
 
-    // The advice for products that were there before the virtual IP.
+    // The product keeps its first string. The one that is printed now has all addresses, and is accepted too.
+    site.until_status(PRIMARY, "safe to promote.\"");
     site.follow(connect.split_once("### 5.").unwrap().1, &[PRIMARY]);
-    assert_eq!(site.connection(), first_string.replace(&format!("{PUBLIC}5"), VIP));
-    let variable = format!("LICRAFT_CONNECTION={}", site.connection());
-    let warnings = |site: &Site| {
-        let run = format!("{variable} licraft agent run --license BASE=1 -- true");
-        String::from_utf8(site.command(&site.lab.host(CLIENT), &run).output().unwrap().stderr).unwrap()
-    };
-    assert!(warnings(&site).contains(&format!("does not use https://{VIP}/")), "{}", warnings(&site));
-    site.run(CLIENT, &format!("licraft agent renew --connection {}", site.connection()));
-    assert_eq!(warnings(&site), "");
+    let first_host = format!("{PUBLIC}5");
+    assert_eq!(site.connection(), first_string.replace(&first_host, &format!("{VIP},{first_host},{PUBLIC}10")));
+    let run = format!("LICRAFT_CONNECTION={} licraft agent status", site.connection());
+    assert_eq!(String::from_utf8(site.command(&site.lab.host(CLIENT), &run).output().unwrap().stderr).unwrap(), "");
 
     // The active node is lost while a second account waits for central.
     site.run(CENTRAL, "licraft central customer create Example --virtual-account Lab");
@@ -92,8 +88,8 @@ fn six_commands_license_a_product_and_three_more_add_a_standby() {
     assert!(!site.command(&site.lab.host(PRIMARY), &connect).status().unwrap().success());
     site.kill(first_node);
     site.start_central(CENTRAL, start.trim());
+    site.run(CLIENT, &format!("LICRAFT_CONNECTION={first_string} licraft agent renew"));
     site.follow(product, &[CLIENT]);
-    site.run(CLIENT, "licraft agent renew");
     assert!(site.run(SECONDARY, &connect).contains("Example - Lab"));
     for (list, length) in [("account", 2), ("token", 2), ("instance", 1)] {
         assert_eq!(site.json(SECONDARY, &format!("licraft {list} list")).as_array().unwrap().len(), length, "{list}");
