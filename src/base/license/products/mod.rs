@@ -9,6 +9,7 @@ mod checks;
 mod limits;
 mod records;
 mod revocation;
+mod stranded;
 
 pub(crate) use apply::copies::speaker;
 pub use chain::{Chain, Link};
@@ -24,6 +25,7 @@ pub use records::{
     Sender, Udi,
 };
 pub use revocation::{Revocation, RevocationList, RevocationReason, RevokedBlock};
+pub use stranded::{Affected, Stranded};
 
 use crate::alerts::{AlertKey, AlertKind};
 use crate::basics::{AccountId, InstanceId, VirtualAccountId};

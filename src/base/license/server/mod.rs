@@ -8,7 +8,7 @@ mod limits;
 mod records;
 mod settings;
 
-pub use addresses::{Affected, HostPeriod, Stranded, UsedHosts};
+pub use addresses::{HostPeriod, UsedHosts};
 pub use limits::{
     CLOCK_JUMP, LICENSES_EXPIRING_DAYS, LIVES, LONGEST_OUTAGE, MAX_ADDRESSES, MAX_LICENSES_EXPIRING_DAYS, MAX_MEMBERS,
     MAX_MESSAGE_OF_THE_DAY, MAX_NAMED_SETTINGS, MAX_PASSWORD_BYTES, MAX_RESTORE_MARK, MAX_RESTORES_KEPT,
