@@ -117,13 +117,15 @@ impl Facts {
     /// each of them has all acknowledged data, unless the other one has been promoted or has continued alone.
     fn lacks(&self, this: &Member) -> Option<String> {
         let others: Vec<&Member> = self.others().collect();
+        // The other node can fail just while it loses its vote. It can still commit nothing without this one.
+        let is_needed = self.voters.iter().all(|voters| voters.contains(&this.id));
         let why = match others.as_slice() {
             _ if self.learning => "this node has set its data aside and has not copied all data yet".to_owned(),
             _ if this.differs => "the data of this node differed from that of the other nodes".to_owned(),
             _ if !self.votes(this.id) => {
                 "this node had no vote, so the other nodes could make changes without it".to_owned()
             }
-            [other] if self.votes(other.id) && !other.witness && self.voters.len() == 1 => match other.seen {
+            [other] if self.votes(other.id) && !other.witness && is_needed => match other.seen {
                 true => return this.pair()?.lacks,
                 false => format!(
                     "this node has had no contact with {} since it started; that node may have been promoted in the \

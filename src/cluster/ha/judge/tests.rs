@@ -80,6 +80,7 @@ fn the_survivor_of_two_nodes_lacks_nothing_and_others_say_what_they_lack() {
     assert_eq!((stakes.others, stakes.lacks), (vec!["b".to_owned()], None));
     assert_eq!(pair.lost().unwrap().name, "b");
     assert!(pair.may_fence());
+    assert!(Facts { voters: vec![BTreeSet::from([1, 2]), BTreeSet::from([1])], ..pair.clone() }.may_fence());
 
     let mut unseen = pair.clone();
     unseen.members[1].seen = false;
