@@ -188,7 +188,12 @@ async fn storm(world: &'static World, faults: &[Fault]) -> Result<()> {
     let mut injections = JoinSet::new();
     let mut victim = world.pick(&world.nodes);
     while Instant::now() < end {
-        injections.spawn_local(world.pick(faults).inject(world, victim, world.millis(100, 15_000)));
+        let fault = world.pick(faults);
+        // Only another node can see that, and the other faults may keep it from looking.
+        if fault.cuts_products_off() {
+            world.gaps.lose_sight();
+        }
+        injections.spawn_local(fault.inject(world, victim, world.millis(100, 15_000)));
         victim = pause(world).await;
     }
     let survivor = world.pick(world.data_nodes().filter(|node| !node.discarded.get()));

@@ -61,6 +61,12 @@ impl Fault {
         access.has_balancer() || !matches!(self, Self::SlowDns | Self::DnsOutage | Self::LostDnsRecord | Self::Unlisted)
     }
 
+    /// Whether it can cut the way between the products and a node.
+    pub const fn cuts_products_off(self) -> bool {
+        use Fault::{FlakyLink, NetworkOutage, Partition, PublicOutage, SwitchRestart, WrongVlan};
+        matches!(self, Partition | PublicOutage | NetworkOutage | WrongVlan | SwitchRestart | FlakyLink)
+    }
+
     pub async fn inject(self, world: &World, node: &Node, duration: Duration) -> Result<()> {
         let host = node.host;
         let toggle = async |on: Control, off: Control| {

@@ -1,5 +1,6 @@
 //! Checks that each gap in the service that the products have seen is in `ha history`.
 
+use crate::node::Node;
 use crate::world::{SECOND, World, note};
 use anyhow::{Result, ensure};
 use serde_json::Value;
@@ -21,15 +22,22 @@ pub struct Gaps {
     last_success: Cell<Option<Instant>>,
     last_attempt: Cell<Option<Instant>>,
     longest: Cell<Duration>,
+    is_out_of_sight: Cell<bool>,
 }
 
 /// The history at the start of an episode.
 pub struct Baseline {
     rows: Vec<Value>,
     generation: Option<u32>,
+    addresses: Vec<String>,
 }
 
 impl Gaps {
+    /// Notes that products may fail in a way that no node can see. docs/failover.md exempts that from the history.
+    pub fn lose_sight(&self) {
+        self.is_out_of_sight.set(true);
+    }
+
     /// Notes an attempt that has just ended. `all` are the URLs that its product knows.
     pub fn note(&self, url: &str, began: Instant, has_succeeded: bool, all: &[String]) {
         let mut failures = self.failures.borrow_mut();
@@ -56,10 +64,15 @@ async fn rows(world: &World) -> Result<Vec<Value>> {
     Ok(serde_json::from_str(&world.need_active().await?.run("ha history -o json").await?)?)
 }
 
+fn addresses(world: &World) -> Vec<String> {
+    world.nodes.iter().map(Node::public_ip).collect()
+}
+
 impl Baseline {
     pub async fn take(world: &World) -> Result<Self> {
         world.gaps.longest.take();
-        Ok(Self { rows: rows(world).await?, generation: world.history.generation() })
+        world.gaps.is_out_of_sight.take();
+        Ok(Self { rows: rows(world).await?, generation: world.history.generation(), addresses: addresses(world) })
     }
 
     /// Call it when the cluster is normal again.
@@ -67,7 +80,8 @@ impl Baseline {
         let seen = world.gaps.longest.get();
         // Lost data takes its rows along, and the nodes do not see how long a load balancer or a hook's route needs.
         let is_promised = world.history.is_current(self.generation) && world.access.is_under_control();
-        if seen <= PRECISION || !is_promised {
+        let is_out_of_sight = world.gaps.is_out_of_sight.get() || self.addresses != addresses(world);
+        if seen <= PRECISION || !is_promised || is_out_of_sight {
             return Ok(());
         }
         let new = Vec::from_iter(rows(world).await?.into_iter().filter(|row| !self.rows.contains(row)));

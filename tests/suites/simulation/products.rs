@@ -237,6 +237,8 @@ async fn drive_to(
 ) -> Result<(), AgentError> {
     let mut event = Event::Call(call);
     let mut last_url = None;
+    // A product that has not been in contact since the cluster was formed cannot know better.
+    let knows_cluster = core.borrow().urls().len() > 1;
     loop {
         let action = core.borrow_mut().step_waiting(event, wait_ms, now());
         event = match action {
@@ -257,9 +259,11 @@ async fn drive_to(
                 Event::Waited
             }
             Action::Done(result) => {
-                let is_source = |node: &&Node| last_url == Some(url_of(&node.public_ip()));
-                if let Some(old) =
-                    world.nodes.iter().find(is_source).filter(|node| node.runs_old_image.get() && result.is_ok())
+                let is_old_source =
+                    |node: &&Node| node.runs_old_image.get() && last_url == Some(url_of(&node.public_ip()));
+                if let Some(old) = world.nodes.iter().find(is_old_source)
+                    && knows_cluster
+                    && result.is_ok()
                 {
                     or_fail::<()>(Err(anyhow::anyhow!("a product has taken a response from the old image of {old}")));
                 }

@@ -124,6 +124,7 @@ impl<'a> Stage<'a> {
             ["allow-split-brain"] => world.history.allow_split_brain(),
             ["gateway", "dies"] => self.begin(Control::PowerOff(GATEWAY), Control::PowerOn(GATEWAY)),
             ["products", "miss", node] => {
+                world.gaps.lose_sight();
                 let route =
                     Route { network: PUBLIC_NETWORK, from: world.node(node)?.host, to: crate::world::CLIENT_HOST };
                 self.begin(Control::Link(route, PARTITION), Control::Link(route, Link::default()));
