@@ -182,12 +182,12 @@ fn a_cluster_that_cannot_form_is_refused() {
     let good =
         format!("{MINIMAL}[cluster]\npeers = ['10.0.0.5', 'b']\nname = 'X.example:8444'\nsecret_file = '/secret'");
     assert_eq!(Config::parse(&good).unwrap().cluster.unwrap().names, ["x.example:8444"]);
+    assert!(Config::parse(&good.replace("X.example:8444", "")).is_ok(), "products find the active node themselves");
     for (from, to, says) in [
         ("'10.0.0.5'", "'a'", "does not list this node, 10.0.0.5"),
         ("'b'", "'b', 'B'", "lists a node twice"),
         ("'b'", "'b:7440'", "without a port"),
         ("\"data\"", "'witness'", "list a data node first"),
-        ("X.example:8444", "", "products need one address"),
         ("X.example:8444", "https://x.example", "is not a host name"),
         ("secret_file", "password_file", "`cluster.secret_file` is missing"),
         ("/secret", "secret", "absolute paths"),

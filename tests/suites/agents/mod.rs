@@ -172,7 +172,12 @@ fn check_changed_go(file: &str, right: &str, wrong: &str, rules: &str) -> std::p
 fn an_agent_that_does_not_name_proofs_skips_their_rules() {
     need_sdks();
     let rules = "answers.typ,terms,proofs,lies,state";
-    let run = check_changed_go("message.go", r#"{"borrow", "chain", "proof","#, r#"{"borrow", "chain","#, rules);
+    let run = check_changed_go(
+        "message.go",
+        r#"{"addresses", "borrow", "chain", "proof","#,
+        r#"{"addresses", "borrow", "chain","#,
+        rules,
+    );
     assert!(succeeded(rules, run).contains("Passed: 1."));
 }
 

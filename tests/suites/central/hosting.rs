@@ -1,5 +1,5 @@
 //! Central and its hosting cluster as real processes. The model states the manual's promises: each sale reaches the
-//! cluster, and a customer keeps their connection string until its token is revoked. `LICRAFT_HOSTING_FIRST` is the first
+//! cluster, and a customer keeps the token of their connection string until it is revoked. `LICRAFT_HOSTING_FIRST` is the first
 //! seed.
 
 use rand::rngs::StdRng;
@@ -62,9 +62,12 @@ impl Model {
 
     fn host(&mut self, customer: &'static str) {
         let connection = self.site.json(&format!("central hosting add {customer}"))["connection"].take();
-        assert!(connection.is_string());
+        // The cluster computes the string, so it follows a rotation of the keys. Only its token stays.
+        let shown = self.site.json(&format!("token list --account {customer} --reveal"));
+        assert!(shown.as_array().unwrap().iter().any(|token| token["connection"] == connection), "{shown}");
+        let token = |connection: &Value| connection.as_str().unwrap().split('@').next().unwrap().to_owned();
         if let Some((previous, is_valid)) = self.hosted.insert(customer, (connection.clone(), true)) {
-            assert_eq!(connection == previous, is_valid, "{customer}");
+            assert_eq!(token(&connection) == token(&previous), is_valid, "{customer}");
         }
     }
 

@@ -835,7 +835,7 @@ fn the_commands_for_the_cluster() {
     assert!(stderr(&run).starts_with("WARNING: You are about to destroy the HA cluster configuration"));
     assert!(!node.cluster.calls.lock().contains(&"teardown".to_owned()), "torn down without a confirmation");
     let run = table(&node, &["ha", "teardown", "--yes"]);
-    assert!(run.contains("pass the same virtual IP") && run.contains("If the server stays stand-alone"), "{run}");
+    assert!(run.contains("with the same virtual IP") && run.contains("SDK before 0.7.0"), "{run}");
     let ends = "HA cluster has been destroyed.  SSMS is now in stand-alone mode.\n";
     assert!(
         run.starts_with("Retiring secondary-node...\nProducts now reach this server at its own") && run.ends_with(ends),

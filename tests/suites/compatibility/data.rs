@@ -100,10 +100,13 @@ pub fn assert_has_all_tables(site: &Site) {
     // Version 6 moves the rules out of the first table. The second is empty unless 10,000 instances change groups.
     // The third has a row only while a product holds seats for which it has waited.
     let transient = [28, 45, 56];
+    // Only the agent of an earlier release leaves a record there. The commands of version 11 pin this table.
+    let used_hosts = 61;
     assert_eq!(
         filled,
         (1..=kinds)
-            .filter(|table| !overflow.contains(table) && !transient.contains(table) && *table != separate_waits)
+            .filter(|table| !overflow.contains(table) && !transient.contains(table))
+            .filter(|table| ![separate_waits, used_hosts].contains(table))
             .collect::<Vec<_>>(),
         "story.txt must leave a record in each table"
     );

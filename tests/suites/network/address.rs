@@ -83,8 +83,6 @@ fn ipv4_and_ipv6_addresses_move_together_and_clients_learn_the_new_node() {
 #[test]
 fn the_address_changes_only_after_a_confirmation() {
     let mut cluster = Cluster::joined();
-    let said = cluster.refused(PRIMARY, &["ha", "deploy"]);
-    assert!(said.contains("no virtual IP yet") && said.contains("licraft ha deploy --vip 10.0.0.12"), "{said}");
     cluster.run(PRIMARY, &["ha", "deploy", "--vip", VIP]);
     cluster.normal();
     cluster.licensed();

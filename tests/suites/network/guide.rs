@@ -193,7 +193,7 @@ fn the_guide_leads_from_new_hosts_to_a_product_with_a_license() {
     site.run(CENTRAL, "licraft central catalog set BASE --name Base");
     site.run(CENTRAL, "licraft central subscription set S --customer Corp --item BASE=1 --paid-until 2090-01-01");
     site.follow(chapter(LICENSES_PAGE, "Connect to a vendor"), &[PRIMARY]);
-    assert!(site.connection().contains(&format!("@{VIP}/")), "{}", site.connection());
+    assert!(site.connection().contains(&format!("@{VIP},")), "{}", site.connection());
 
     // The product runs on the host of the server, so that both have the same files.
     site.run(CENTRAL, "cp /var/lib/licraft-central/vendor-root.pem .");

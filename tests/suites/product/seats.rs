@@ -125,7 +125,7 @@ async fn a_seat_that_is_being_freed_is_not_renewed() {
     let held = site.ledger.observer.hold.write().await;
     tokio::time::timeout(Duration::from_secs(60), site.ledger.observer.held.notified()).await.unwrap();
     let error = agent.renew_seats().await.unwrap_err();
-    assert!(matches!(&error, AgentError::Unreachable { last, .. } if last.ends_with("HTTP 503")), "{error}");
+    assert!(matches!(&error, AgentError::Unreachable { last, .. } if last.ends_with("(unavailable)")), "{error}");
     assert_eq!(site.in_use(BASE), 1);
     drop(held);
     until(|| site.in_use(BASE) == 0).await;

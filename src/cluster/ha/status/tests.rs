@@ -137,11 +137,7 @@ fn a_stopped_node_needs_ha_start_and_a_joined_one_needs_deploy() {
     (f.judged.voters, f.judged.deployed) = (vec![[1].into()], false);
     let status = says(&f, "secondary-node has joined; licenses are served.");
     assert_eq!((status.cluster, status.nodes[1].state), (ClusterState::Degraded, NodeState::Joined));
-    assert!(
-        status.verdict.ends_with("Run `licraft ha deploy --vip ADDRESS`, or with --name HOST."),
-        "{}",
-        status.verdict
-    );
+    assert!(status.verdict.ends_with("Run `licraft ha deploy`."), "{}", status.verdict);
 }
 
 #[test]
