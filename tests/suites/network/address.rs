@@ -95,8 +95,7 @@ fn the_address_changes_only_after_a_confirmation() {
     let said = cluster.refused(PRIMARY, &change);
     for part in [
         "changes from 10.77.0.12 to 10.77.0.14",
-        "Registered product instances: 1 (router-1). Products that connect through 10.77.0.12",
-        "https://10.77.0.14/",
+        "Registered product instances: 1 (router-1). Products with an SDK before 0.7.0 that connect through 10.77.0.12",
         "--yes",
     ] {
         assert!(said.contains(part), "no {part:?} in\n{said}");

@@ -10,6 +10,8 @@ use std::time::Duration;
 
 /// The wait after a failed step.
 const RETRY: Duration = Duration::from_secs(1);
+/// The same while a member must lose its vote.
+const URGENT_RETRY: Duration = Duration::from_millis(20);
 
 /// Takes steps while this node serves.
 pub async fn keep(replica: &Replica, excused: &Excused) {
@@ -30,7 +32,9 @@ pub async fn keep(replica: &Replica, excused: &Excused) {
                 tracing::info!(?step, "changing the membership");
                 if let Err(error) = take(replica, step).await {
                     tracing::warn!(%error, "the membership could not be changed yet");
-                    tokio::time::sleep(RETRY).await;
+                    // Each moment in which an unsteady member keeps its vote can interrupt the service again.
+                    tokio::time::sleep(if out.is_empty() { RETRY } else { URGENT_RETRY }).await;
+                    continue;
                 }
             }
         }

@@ -103,9 +103,12 @@ async fn is_late_soon(replica: &Replica, id: u64) -> bool {
         if asleep.elapsed() > 3 * SAMPLE {
             return false;
         }
-        let Some((age, round_trip)) = contact(replica, id) else { continue };
+        // On a lossy link, the peer's reports are often stale, but an old round trip is good enough.
+        let round_trip = replica.peer_views().get(&id).map_or(Duration::ZERO, |view| view.round_trip);
         shortest_round_trip = shortest_round_trip.min(round_trip);
-        if is_late(age, replica.timing().lease(), shortest_round_trip) {
+        let lease = replica.timing().lease();
+        let has_lapsed = replica.lease_left().is_zero();
+        if has_lapsed || heartbeat_age(replica, id).is_some_and(|age| is_late(age, lease, shortest_round_trip)) {
             return true;
         }
     }
@@ -115,8 +118,11 @@ async fn is_late_soon(replica: &Replica, id: u64) -> bool {
 /// The age of the last acknowledged heartbeat, and the last round-trip time. `None` without a fresh report.
 fn contact(replica: &Replica, id: u64) -> Option<(Duration, Duration)> {
     let round_trip = replica.peer_views().get(&id).filter(|view| view.fresh().is_some())?.round_trip;
-    let age = replica.status().peers.iter().find(|peer| peer.node_id == id)?.last_contact?;
-    Some((age, round_trip))
+    Some((heartbeat_age(replica, id)?, round_trip))
+}
+
+fn heartbeat_age(replica: &Replica, id: u64) -> Option<Duration> {
+    replica.status().peers.iter().find(|peer| peer.node_id == id)?.last_contact
 }
 
 fn is_late(age: Duration, lease: Duration, shortest_round_trip: Duration) -> bool {
