@@ -38,6 +38,11 @@ impl State {
     fn check_instances(&self, found: &mut Vec<String>) {
         let mut by_va: BTreeMap<VirtualAccountId, u64> = BTreeMap::new();
         let mut devices = BTreeMap::new();
+        for &id in self.machines.keys() {
+            if self.instance(id).is_none() && self.unreturned().all(|kept| kept.id != id) {
+                found.push(format!("The machine of instance {id} has outlasted it."));
+            }
+        }
         for instance in self.instances(None) {
             let id = instance.id;
             *by_va.entry(instance.va).or_default() += 1;
@@ -125,7 +130,9 @@ impl State {
         for instance in self.instances(None).chain(self.unreturned()) {
             for (license, count) in instance.usage.iter() {
                 let mut count = count * instance.copies(*license);
-                if let Some(highest) = instance.group(*license).map(|group| highest.entry(group).or_insert(0)) {
+                if let Some(highest) =
+                    self.sharing_group(instance, *license).map(|group| highest.entry(group).or_insert(0))
+                {
                     count = count.saturating_sub(*highest);
                     *highest += count;
                 }

@@ -81,9 +81,9 @@ pub use alerts::{
     MAX_RAISED_ALERTS, MAX_RECEIVERS, Notice, PastAlert, Receiver, Sent, warning,
 };
 pub use allocation::{
-    AllocationGroup, AllocationRule, Bypass, GroupMember, MAX_SEAT_RULES, MEMBERS_PER_COMMAND, MemberKind, Members,
-    NamedRule, NamedTarget, Regrouping, RuleChanges, RuleDifference, RuleKind, RuleRevision, RuleTarget, RuleUse,
-    RuleValue, SeatRule, SeatRules,
+    AllocationGroup, AllocationRule, Bypass, GroupMember, InstanceMachine, MAX_SEAT_RULES, MEMBERS_PER_COMMAND,
+    MemberKind, Members, NamedRule, NamedTarget, Regrouping, RuleChanges, RuleDifference, RuleKind, RuleRevision,
+    RuleTarget, RuleUse, RuleValue, SeatRule, SeatRules,
 };
 pub use basics::{
     AUTHORIZATION_LIFE, AccountId, CERTIFICATE_BACKDATE, CERTIFICATE_LIFE, CERTIFICATE_SKEW, Cause, Denial, Digest32,

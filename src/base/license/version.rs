@@ -158,6 +158,18 @@ impl State {
         self.data_version() >= 11
     }
 
+    /// Whether all nodes count a license per device by the product's machine.
+    #[must_use]
+    pub fn has_machines(&self) -> bool {
+        self.data_version() >= 11
+    }
+
+    /// Whether all nodes can turn a borrowed seat back into a lease.
+    #[must_use]
+    pub fn has_borrow_endings(&self) -> bool {
+        self.data_version() >= 11
+    }
+
     /// Whether all nodes record an interruption without a change of the active node.
     #[must_use]
     pub fn has_interruptions(&self) -> bool {

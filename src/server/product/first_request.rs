@@ -26,13 +26,15 @@ impl Service {
         if !is_job || !state.has_first_requests() || !registration.ignored.iter().any(|name| name == FIELD) {
             return None;
         }
-        let (mut payload, Extensions { separately, enforce, host }) = request::carried(registration, bytes).ok()?;
+        let (mut payload, Extensions { separately, enforce, host, machine, .. }) =
+            request::carried(registration, bytes).ok()?;
         let ignored = std::mem::take(&mut payload.ignored);
         let Ok(Numbered { number, digest, asked: Asked::Authorize(usage), sender }) = request::numbered(payload) else {
             return None;
         };
         registration.ignored.retain(|name| name != FIELD);
         registration.ignored.extend(ignored.iter().map(|name| format!("{FIELD}.{name}")));
+        let machine = machine.filter(|_| state.needs_machine(account, &usage));
         let action = if separately {
             InstanceAction::AuthorizeSeparately { usage }
         } else {
@@ -42,7 +44,7 @@ impl Service {
         let before = state.account(account).map(|account| account.sync.last_response);
         // A new instance has no copies yet.
         let circumstances = Circumstances { number, asker: None, enforces: enforce, before };
-        Some((wrapped(command, enforce, host, Some(source.to_canonical())), circumstances))
+        Some((wrapped(command, enforce, host, machine, Some(source.to_canonical())), circumstances))
     }
 
     pub(super) async fn registered_and_authorized(

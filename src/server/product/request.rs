@@ -144,6 +144,8 @@ pub(super) struct Extensions {
     pub separately: bool,
     pub enforce: bool,
     pub host: Option<String>,
+    pub machine: Option<String>,
+    pub end_borrowing: bool,
 }
 
 /// Reads them. `separately` stays ignored until the cluster `has_backfill`.
@@ -157,6 +159,8 @@ pub(super) fn extensions(
         separately: Option<serde_json::Value>,
         enforce: Option<serde_json::Value>,
         host: Option<String>,
+        machine: Option<String>,
+        end_borrowing: Option<serde_json::Value>,
     }
     let kind = payload.kind;
     if !matches!(kind, RequestType::Authorize | RequestType::RenewAuthorization) || payload.ignored.is_empty() {
@@ -169,10 +173,12 @@ pub(super) fn extensions(
     };
     let separately = has_backfill && kind == RequestType::Authorize && flag("separately", members.separately)?;
     let enforce = flag("enforce", members.enforce)?;
-    payload.ignored.retain(|ignored| ignored != "host");
+    let end_borrowing = kind == RequestType::Authorize && flag("end_borrowing", members.end_borrowing)?;
+    payload.ignored.retain(|ignored| ignored != "host" && ignored != "machine");
+    let machine = members.machine.filter(|machine| !machine.trim().is_empty());
     // An empty host is an opt-out. White space says nothing.
     let host = members.host.filter(|host| host.is_empty() || !host.trim().is_empty());
-    Ok(Extensions { separately, enforce, host })
+    Ok(Extensions { separately, enforce, host, machine, end_borrowing })
 }
 
 /// The `authorize` request that the registration in `bytes` carries, as if it had come on its own.

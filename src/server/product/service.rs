@@ -262,7 +262,7 @@ impl Service {
         ask: &Attributed<'_>,
         id: InstanceId,
         request: Numbered,
-        request::Extensions { separately, enforce: enforces, host }: request::Extensions,
+        request::Extensions { separately, enforce: enforces, host, machine, end_borrowing }: request::Extensions,
         address: Option<IpAddr>,
     ) -> Result<Signed, Problem> {
         let Numbered { number, digest, asked, mut sender } = request;
@@ -289,8 +289,13 @@ impl Service {
         };
         let state = self.context.ledger.state();
         let host = host.filter(|host| state.needs_host(id, host));
+        let machine = machine.filter(|_| needs_machine(&state, id, &action));
         let command = Command::Numbered { instance: id, number, digest, action, sender };
-        let command = wrapped(command, enforces && state.has_pool_grace(), host, address);
+        let mut command = wrapped(command, enforces && state.has_pool_grace(), host, machine, address);
+        // Until the upgrade is finished, the response shows the product that its licenses are still borrowed.
+        if end_borrowing && state.has_borrow_endings() {
+            command = Command::EndingBorrowing { command: command.into() };
+        }
         drop(state);
         let instance = id.to_string();
         let outcome = self.propose(&format!("instance {id}"), command).await?;
@@ -501,13 +506,30 @@ pub(super) fn learns_addresses(payload: &RequestPayload) -> bool {
     payload.can.iter().any(|part| part == ADDRESSES)
 }
 
+fn needs_machine(state: &State, id: InstanceId, action: &InstanceAction) -> bool {
+    let (InstanceAction::Authorize { usage } | InstanceAction::AuthorizeSeparately { usage }) = action else {
+        return false;
+    };
+    let account = state.instance(id).and_then(|instance| account_of(state, instance.va));
+    account.is_some_and(|account| state.needs_machine(account.id, usage))
+}
+
 /// Adds what [`Command::Numbered`] has no field for.
-pub(super) fn wrapped(mut command: Command, enforces: bool, host: Option<String>, address: Option<IpAddr>) -> Command {
+pub(super) fn wrapped(
+    mut command: Command,
+    enforces: bool,
+    host: Option<String>,
+    machine: Option<String>,
+    address: Option<IpAddr>,
+) -> Command {
     if enforces {
         command = Command::Enforcing { command: command.into() };
     }
     if let Some(host) = host {
         command = Command::WithHost { host, command: command.into() };
+    }
+    if let Some(machine) = machine {
+        command = Command::WithMachine { machine, command: command.into() };
     }
     if let Some(address) = address {
         command = Command::WithSource { address: address.to_string(), command: command.into() };

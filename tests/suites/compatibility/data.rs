@@ -102,11 +102,13 @@ pub fn assert_has_all_tables(site: &Site) {
     let transient = [28, 45, 56];
     // Only the agent of an earlier release leaves a record there. The commands of version 11 pin this table.
     let used_hosts = 61;
+    // The story sells no license per device. The same commands pin this table.
+    let machines = 62;
     assert_eq!(
         filled,
         (1..=kinds)
             .filter(|table| !overflow.contains(table) && !transient.contains(table))
-            .filter(|table| ![separate_waits, used_hosts].contains(table))
+            .filter(|table| ![separate_waits, used_hosts, machines].contains(table))
             .collect::<Vec<_>>(),
         "story.txt must leave a record in each table"
     );

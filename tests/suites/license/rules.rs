@@ -18,6 +18,7 @@ mod holds;
 mod jobs;
 mod keys;
 mod life;
+mod machines;
 mod notices;
 mod policy;
 mod privacy;

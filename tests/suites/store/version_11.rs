@@ -3,7 +3,8 @@
 
 use super::results::{Requests, pinned};
 use super::version_6::Server;
-use license::{Command, Member, Settings};
+use fixtures::rig::{authorize, complete, create_token, entitlement, perpetual, register};
+use license::*;
 
 pub fn requests() -> Vec<Requests> {
     let mut server = Server::after(pinned(10).swap_remove(0));
@@ -20,7 +21,7 @@ pub fn requests() -> Vec<Requests> {
         cluster_address: "10.0.0.90:7441".into(),
         witness: false,
         key_hash: [90; 32],
-        joined: license::Millis(0),
+        joined: Millis(0),
         retired: None,
     };
     server.run(Command::PutMember { member });
@@ -31,5 +32,35 @@ pub fn requests() -> Vec<Requests> {
     server.run(Command::NoteInterruption { node_id: 90, term: 900, cause: "paused".into(), gap_ms: 2_000 });
     server.run(Command::NoteGap { term: 900, gap_ms: 2_100 });
     server.run(Command::EndCluster { node_id: 90 });
-    vec![server.requests]
+    vec![server.requests, machines()]
+}
+
+/// Two products of one machine share a license per device. One borrows it, and turns it back into a lease.
+fn machines() -> Requests {
+    let mut server = Server::after(pinned(9).pop().unwrap());
+    server.run(Command::UseDataVersion { version: 11 });
+    let Account { id: account, default_va, .. } = *server.state.accounts().next().unwrap();
+    let policy = Policy { counted_by: CountedBy::Device, lease_seconds: 60, borrow_days: Some(9), ..Policy::default() };
+    let Outcome::SyncBegun { seq } = server.run(Command::BeginSync { account }) else { panic!() };
+    server.run(complete(account, seq, vec![Entitlement { policy, ..entitlement("DESK", vec![perpetual(1)]) }]));
+    let token = [63; 32];
+    server.run(create_token(default_va, token, 30, 0, false));
+    for key in [64, 65] {
+        let not_before = server.state.now();
+        let not_after = not_before.plus(300 * Millis::DAY);
+        let certificate = IdCertificate { serial: [key; 16], key_hash: [key; 32], not_before, not_after };
+        let Outcome::Registered(Registered { instance, .. }) = server.run(register(token, key.into(), certificate))
+        else {
+            panic!()
+        };
+        let request = |number, borrow_days| {
+            let sender = Sender { seats: Some(Vec::new()), borrow_days, ..Sender::default() };
+            Box::new(Command::Numbered { instance, number, digest: [9; 32], action: authorize(&[("DESK", 1)]), sender })
+        };
+        server.run(Command::WithMachine { machine: "lab".into(), command: request(1, Some(3)) });
+        server.run(Command::EndingBorrowing { command: request(2, None) });
+    }
+    let license = server.state.license_by_tag(account, "DESK").unwrap().id;
+    assert_eq!(server.state.pool(default_va, license).unwrap().in_use, 1);
+    server.requests
 }

@@ -65,6 +65,8 @@ pub(crate) struct Holders {
     /// The same for each combination of several, from which a new reservation learns its overlaps.
     combinations: OrdMap<(PoolKey, Arc<[RuleTarget]>), u64>,
     reservations: OrdMap<PoolKey, Reservations>,
+    /// See [`super::InstanceMachine`].
+    machines: OrdMap<InstanceId, Arc<str>>,
 }
 
 /// Replaces a part of a sum, and returns the sum. Sums of 0 have no entry.
@@ -82,6 +84,25 @@ pub(crate) fn adjust<K: Ord + Clone>(sums: &mut OrdMap<K, u64>, key: K, before: 
 }
 
 impl Holders {
+    pub fn set_machine(&mut self, instance: InstanceId, machine: Option<&str>) {
+        match machine {
+            Some(machine) => self.machines.insert(instance, machine.into()),
+            None => self.machines.remove(&instance),
+        };
+    }
+
+    fn group(&self, instance: &Instance, license: LicenseId) -> Option<Group> {
+        let holder = instance.holder.as_ref()?;
+        let (_, by) = holder.shared.iter().find(|(shared, _)| *shared == license)?;
+        let device = || self.machines.get(&instance.id).map_or(&*instance.udi.sn, |machine| machine);
+        let name = if *by == CountedBy::User { holder.user_key() } else { device() };
+        (!name.is_empty()).then(|| (instance.va, license, *by, name.to_owned()))
+    }
+
+    fn share(&self, instance: &Instance, license: LicenseId, count: u64) -> Option<(Group, u64, InstanceId)> {
+        Some((self.group(instance, license).filter(|_| count > 0)?, count * instance.copies(license), instance.id))
+    }
+
     pub fn add(&mut self, instance: &Instance) {
         instance.usage.iter().for_each(|&(license, count)| self.change(instance, license, 0, count));
     }
@@ -101,10 +122,10 @@ impl Holders {
     }
 
     pub fn change(&mut self, instance: &Instance, license: LicenseId, before: u64, after: u64) {
-        if let Some(share) = instance.share(license, before) {
+        if let Some(share) = self.share(instance, license, before) {
             self.shares.remove(&share);
         }
-        self.shares.extend(instance.share(license, after));
+        self.shares.extend(self.share(instance, license, after));
         let pool = (instance.va, license);
         let targets: Targets = instance.targets().collect();
         for target in &targets {
@@ -113,8 +134,9 @@ impl Holders {
         if targets.len() > 1 {
             adjust(&mut self.combinations, (pool, targets[..].into()), before, after);
         }
+        let group = self.group(instance, license);
         let mut reservations = self.reservations.get_mut(&pool);
-        if let Some(group) = instance.group(license) {
+        if let Some(group) = group {
             let old = self.sharers.remove(&group).unwrap_or_default();
             let mut new = old.clone();
             new.change(&targets, before, after);
@@ -186,7 +208,7 @@ impl Holders {
     ) -> impl DoubleEndedIterator<Item = (u64, InstanceId)> {
         let of_group =
             |group: Group| self.shares.range((group.clone(), 0, InstanceId(0))..(group, u64::MAX, InstanceId(0)));
-        let shares = instance.group(license).into_iter().flat_map(of_group);
+        let shares = self.group(instance, license).into_iter().flat_map(of_group);
         shares.filter(|(.., other)| *other != instance.id).map(|(_, count, other)| (*count, *other))
     }
 }
@@ -202,17 +224,6 @@ impl Instance {
     #[must_use]
     pub fn name_for(&self, rule: SeatRule) -> &str {
         self.holder.as_ref().map_or("", |holder| if rule == SeatRule::Cap { &holder.user } else { &holder.label })
-    }
-
-    pub(crate) fn group(&self, license: LicenseId) -> Option<Group> {
-        let holder = self.holder.as_ref()?;
-        let (_, by) = holder.shared.iter().find(|(shared, _)| *shared == license)?;
-        let name = if *by == CountedBy::User { holder.user_key() } else { &self.udi.sn };
-        (!name.is_empty()).then(|| (self.va, license, *by, name.to_owned()))
-    }
-
-    fn share(&self, license: LicenseId, count: u64) -> Option<(Group, u64, InstanceId)> {
-        Some((self.group(license).filter(|_| count > 0)?, count * self.copies(license), self.id))
     }
 
     /// Its user as rules and sums know it.
@@ -233,6 +244,11 @@ impl Instance {
 }
 
 impl State {
+    /// The device or user with whose other instances this one shares a license.
+    pub(crate) fn sharing_group(&self, instance: &Instance, license: LicenseId) -> Option<Group> {
+        self.index.holders.group(instance, license)
+    }
+
     /// How many of a license are already in use for the device or user of an instance, without the instance.
     pub(crate) fn shared_with(&self, instance: &Instance, license: LicenseId) -> u64 {
         self.sharer(instance, license).map_or(0, |(count, _)| count)

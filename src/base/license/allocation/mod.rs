@@ -11,6 +11,7 @@ mod holders;
 mod identity;
 mod limits;
 mod lookup;
+mod machines;
 mod records;
 mod reservations;
 mod substitutes;
@@ -23,6 +24,7 @@ pub(crate) use holders::{Holders, adjust, differences};
 pub(crate) use identity::{Domains, fold};
 pub use limits::{MAX_SEAT_RULES, MEMBERS_PER_COMMAND};
 pub(crate) use lookup::PoolRules;
+pub use machines::InstanceMachine;
 pub(crate) use records::Occasion;
 pub use records::{
     AllocationGroup, AllocationRule, Bypass, GroupMember, MemberKind, NamedTarget, Regrouping, RuleKind, RuleRevision,

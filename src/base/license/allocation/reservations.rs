@@ -209,7 +209,7 @@ impl State {
         let mut reservations = self.index.holders.reservations((instance.va, license))?.clone();
         let has_changed = |stored: &&Instance| stored.holder != instance.holder || stored.usage != instance.usage;
         let Some(stored) = self.instance(instance.id).filter(has_changed) else { return Some(reservations) };
-        if stored.group(license).is_some() || instance.group(license).is_some() {
+        if self.sharing_group(stored, license).is_some() || self.sharing_group(instance, license).is_some() {
             // What it adds depends on the instances that share the license.
             let mut holders = self.index.holders.clone();
             holders.change(stored, license, stored.count(license), 0);

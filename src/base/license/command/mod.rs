@@ -686,6 +686,16 @@ pub enum Command {
         cause: String,
         gap_ms: u64,
     },
+    /// Carries out [`Self::Numbered`] for a product whose licenses per device count for this machine.
+    WithMachine {
+        machine: String,
+        command: Box<Command>,
+    },
+    /// Carries out [`Self::Numbered`] for a product that has stopped using its borrowed licenses offline. It keeps those
+    /// that it requests, so a seat becomes a lease without a moment in which a waiter could take it.
+    EndingBorrowing {
+        command: Box<Command>,
+    },
     #[cfg(feature = "next")]
     NoteUser {
         name: String,

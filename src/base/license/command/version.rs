@@ -21,6 +21,7 @@ impl Command {
             #[cfg(feature = "next")]
             Self::NoteUser { .. } => 12,
             Self::NoteUsedHosts { .. } | Self::NoteInterruption { .. } => 11,
+            Self::WithMachine { command, .. } | Self::EndingBorrowing { command } => command.data_version().max(11),
             Self::SetSettings { settings } if settings.named.contains_key(Settings::DIRECT) => 11,
             Self::NoteNeeds { .. } | Self::ShareDemand { .. } | Self::EraseUser { .. } => 10,
             Self::SetExternalMembers { .. } => 10,

@@ -263,7 +263,8 @@ impl State {
     ) -> DemandEntry {
         let hash =
             |name: String| Sha256::digest(name).iter().take(8).fold(0, |hash: u64, byte| hash << 8 | u64::from(*byte));
-        let holder = instance.group(license).map_or(series.unwrap_or(instance.id.0), |(.., name)| hash(name));
+        let holder =
+            self.sharing_group(instance, license).map_or(series.unwrap_or(instance.id.0), |(.., name)| hash(name));
         let mut entry = DemandEntry {
             at: self.now(),
             kind,

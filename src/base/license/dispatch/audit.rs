@@ -256,6 +256,8 @@ impl State {
             }
             Command::WithSource { command, .. }
             | Command::WithHost { command, .. }
+            | Command::WithMachine { command, .. }
+            | Command::EndingBorrowing { command }
             | Command::Enforcing { command } => self.audit_line(actor, command)?,
             Command::Report(report) if report.by_file => {
                 ("report-upload", format!("{}:{}", report.udi.pid, report.udi.sn))

@@ -32,6 +32,9 @@ impl State {
                 Command::WithHost { host: host.clone(), command: inner(command) }
             }
             Command::WithHost { command, .. } => *inner(command),
+            Command::WithMachine { machine, command } => {
+                Command::WithMachine { machine: machine.clone(), command: inner(command) }
+            }
             Command::Enforcing { command } => Command::Enforcing { command: inner(command) },
             Command::Numbered { number, digest, action, sender, .. } => Command::Numbered {
                 instance,

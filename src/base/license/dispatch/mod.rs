@@ -253,6 +253,15 @@ impl<'a> Apply<'a> {
                 self.host = Some(host.as_str().into());
                 self.carry_out(command)
             }
+            Command::WithMachine { machine, command } => {
+                inputs::text("machine", machine, MAX_NAME)?;
+                self.machine = Some(machine.clone());
+                self.carry_out(command)
+            }
+            Command::EndingBorrowing { command } => {
+                self.ends_borrowing = true;
+                self.carry_out(command)
+            }
             Command::ApplyRules { changes } => self.apply_rules(changes),
             Command::NoteReclaim { instance, license } => self.note_reclaim(*instance, *license),
             Command::NoteAdvice { advice } => self.note_advice(advice),

@@ -211,7 +211,7 @@ impl<'a> Forecast<'a> {
     fn needed(&mut self, instance: &Instance, license: LicenseId, count: u64) -> u64 {
         let copies = instance.copies(license);
         let alone = self.increase(instance, license, count) * copies;
-        let Some((.., name)) = instance.group(license) else { return alone };
+        let Some((.., name)) = self.state.sharing_group(instance, license) else { return alone };
         let kept = self.stock(license).shares.get(&name).copied().unwrap_or(0);
         let shared = self.holders().sharer(instance, license).map_or(0, |(shared, _)| shared);
         alone.min((count * copies).saturating_sub(shared.max(kept)))
@@ -271,6 +271,7 @@ impl<'a> Forecast<'a> {
         if self.state.has_substitute_rules(self.va, license) {
             instance.targets().for_each(|target| *self.stock(license).kept_for.entry(target).or_default() += needed);
         }
+        let group = self.state.sharing_group(instance, license);
         let stock = self.stock(license);
         stock.kept += needed;
         stock.counts.insert(instance.id, count);
@@ -278,7 +279,7 @@ impl<'a> Forecast<'a> {
         if let Some(reservations) = &mut stock.reservations {
             reservations.adjust(instance.targets(), 0, needed);
         }
-        if let Some((.., name)) = instance.group(license) {
+        if let Some((.., name)) = group {
             let shared = stock.shares.entry(name).or_default();
             *shared = (count * instance.copies(license)).max(*shared);
         }

@@ -93,8 +93,12 @@ impl Holdings {
         }
     }
 
+    pub const fn tallies(&mut self) -> [&mut Tally; 4] {
+        [&mut self.none, &mut self.borrowed, &mut self.stalled, &mut self.blocking]
+    }
+
     pub fn reserve(&mut self, pool: PoolKey, reserved: &Reserved) {
-        for tally in [&mut self.none, &mut self.borrowed, &mut self.stalled, &mut self.blocking] {
+        for tally in self.tallies() {
             tally.holders.reserve(pool, reserved);
         }
     }

@@ -115,7 +115,7 @@ impl<'a> Ranking<'a> {
             let parts = self.parts_of_pool(instance, license);
             ahead = parts.iter().map(|part| self.count(part)).fold(self.count(&Contest::Pool(license)), u64::min);
         }
-        let Some((.., name)) = instance.group(license) else { return ahead };
+        let Some((.., name)) = self.state.sharing_group(instance, license) else { return ahead };
         if self.state.lacking(instance, license, count) == 0 {
             return ahead;
         }

@@ -70,6 +70,10 @@ pub(crate) struct Apply<'a> {
     pub source: Option<String>,
     /// See [`crate::Command::WithHost`].
     pub host: Option<Arc<str>>,
+    /// See [`crate::Command::WithMachine`].
+    pub machine: Option<String>,
+    /// See [`crate::Command::EndingBorrowing`].
+    pub ends_borrowing: bool,
     /// See [`crate::Command::Enforcing`].
     pub enforces: bool,
     /// See [`crate::Command::WithoutExpiry`].
@@ -96,6 +100,8 @@ impl<'a> Apply<'a> {
             lost_after: None,
             source: None,
             host: None,
+            machine: None,
+            ends_borrowing: false,
             enforces: false,
             without_expiry: false,
         }

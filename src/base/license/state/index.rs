@@ -100,6 +100,9 @@ impl Index {
         index.memberships = Memberships::of(state, &index.domains);
         index.demands = Demands::of(state);
         state.denials.values().for_each(|record| index.denials.add(record));
+        for known in state.machines.rows() {
+            index.set_machine(known.instance, Some(&known.machine));
+        }
         for instance in state.instances.values() {
             // Only damaged data has a record without its virtual account. `check()` reports it.
             if let Some(va) = state.virtual_account(instance.va) {

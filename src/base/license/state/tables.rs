@@ -10,8 +10,8 @@ use crate::alerts::{
     Alert, AlertKey, DeliveryAttempt, MAX_DELIVERIES, MAX_NOTICES, MAX_PAST_ALERTS, Notice, PastAlert, Receiver,
 };
 use crate::allocation::{
-    AllocationGroup, AllocationRule, GroupMember, MemberKind, Regrouping, RuleKind, RuleRevision, RuleTarget, RuleUse,
-    SeatRules,
+    AllocationGroup, AllocationRule, GroupMember, InstanceMachine, MemberKind, Regrouping, RuleKind, RuleRevision,
+    RuleTarget, RuleUse, SeatRules,
 };
 use crate::basics::{
     AccountId, Digest32, EventSeq, GroupId, InstanceId, LicenseId, Millis, TokenId, VendorId, VirtualAccountId,
@@ -253,6 +253,7 @@ records! {
     59 CaLineage = maybe CaLineage, ca_lineage;
     60 HostPeriod(since: Millis) = map HostPeriod, host_periods;
     61 UsedHosts(instance: InstanceId) = map UsedHosts, used_hosts;
+    62 InstanceMachine(instance: InstanceId) = map InstanceMachine, machines;
 }
 
 impl State {

@@ -2,6 +2,7 @@
 
 mod groups;
 mod holders;
+mod machines;
 mod rule_events;
 mod rule_file;
 mod rule_uses;

@@ -149,7 +149,7 @@ impl Apply<'_> {
             user: instance.name_for(SeatRule::Cap).to_owned(),
             requested: denied.count.min(MAX_COUNT),
             missing,
-            shared_by: license.and_then(|id| instance.group(id)).map(|(.., name)| name),
+            shared_by: license.and_then(|id| self.state.sharing_group(instance, id)).map(|(.., name)| name),
             reason: denied.reason,
             rule: self.state.deciding_rule(instance, denied),
             since: since.unwrap_or(self.now),

@@ -151,6 +151,7 @@ impl Apply<'_> {
         let has_left = reason == RevocationReason::CessationOfOperation;
         self.sum_last_seats(&instance, if has_left { HoldEnding::Released } else { HoldEnding::Removed });
         self.keep_unreturned(&instance, unaware);
+        self.forget_machine(id);
         self.follow_faults(Some(&instance), None);
         self.change_va(instance.va, |va| va.instances -= 1);
         self.change_account(account, |a| a.instances -= 1);

@@ -39,6 +39,7 @@ impl Apply<'_> {
         inputs::text("user", &sender.user, MAX_NAME)?;
         inputs::text("label", &sender.label, MAX_NAME)?;
         if self.state.has_policies() {
+            self.move_to_machine(instance);
             self.set_holder(instance, (&sender.user, &sender.label), &wanted);
         }
         let bypasses = self.note_matches(instance, &wanted, sender);
@@ -176,7 +177,7 @@ impl Apply<'_> {
         if borrowed_days(license, sender) == Some(0) {
             return Some((before, Denial::NotBorrowable));
         }
-        if sender.borrow_days.is_none() && instance.seat(id).is_some_and(|seat| seat.until > Some(self.now)) {
+        if sender.borrow_days.is_none() && self.borrowed(instance, license, sender).is_some() {
             return Some((before, Denial::AlreadyBorrowed));
         }
         if self.state.is_excluded(instance, id) {

@@ -28,7 +28,7 @@ impl Apply<'_> {
     pub fn borrowed(&self, instance: &Instance, license: &License, sender: &Sender) -> Option<Seat> {
         let known = instance.seat(license.id).copied();
         let Some(days) = borrowed_days(license, sender) else {
-            return known.filter(|seat| seat.until > Some(self.now));
+            return known.filter(|seat| seat.until > Some(self.now) && !self.ends_borrowing);
         };
         let is_denied = days > 0 && self.borrowing_denial(instance, license).is_some();
         if is_denied || self.lacks(instance.va, license) {
@@ -172,6 +172,7 @@ impl Apply<'_> {
         self.state.index.remove_unreturned(&kept);
         self.give_back(&kept.product);
         kept.product.seats.iter().for_each(|seat| self.end_hold(&kept.product, seat, !kept.held_back, ending));
+        self.forget_machine(kept.instance);
     }
 
     pub fn require_returned(&self, va: &VirtualAccount) -> Result<(), Refusal> {
