@@ -79,6 +79,7 @@ impl Record {
     /// Takes URLs that may be those of another server.
     pub(super) fn replace_urls(&mut self, given: Vec<String>) {
         if given != self.urls {
+            self.has_untried_server = true;
             self.learned = Learned::default();
         }
         self.urls = given;

@@ -16,7 +16,7 @@ impl Core {
         }
         let local = matches!(call, Call::Maintain | Call::Measure { .. } | Call::Import(_) | Call::ReturnSeats);
         if !local && self.record.urls.is_empty() {
-            return Err(AgentError::Incomplete { what: "the URL of the license server" });
+            return Err(AgentError::Incomplete { what: crate::error::SERVER_URL });
         }
         match self.blocker(&call) {
             Some((job, _)) => {
@@ -147,6 +147,12 @@ impl Core {
         borrow_days: Option<u64>,
     ) -> Result<Job, AgentError> {
         self.record.registration()?;
+        if borrow_days == Some(0)
+            && let Some(tag) = self.record.borrowed_for_others(&licenses, self.now)
+        {
+            let why = "another process of the product is using it; return it there, or close that process first";
+            return Err(AgentError::invalid(format!("{tag} stays borrowed"), why));
+        }
         let time = self.time();
         if let (Some(held), Some(days @ 1..)) = (&mut self.record.authorization, borrow_days) {
             // The server may free them on this date, even if its answer gets lost.
@@ -165,7 +171,18 @@ impl Core {
         self.record.wanted = Some(licenses.clone());
         let until = self.record.waits_until(self.now).filter(|_| borrow_days.is_none());
         self.record.set_queue(until, self.now);
-        self.numbered(Wanted::Authorize { licenses, borrow_days })
+        let ends_borrowing = std::mem::take(&mut self.ends_borrowing);
+        if ends_borrowing {
+            // If the response is lost, the server counts a lease, and frees it when it is not renewed.
+            self.record.keep_seats(&self.record.seats(self.now));
+        }
+        self.numbered(Wanted::Authorize { licenses, borrow_days, ends_borrowing })
+    }
+
+    /// Sets whether the next [`Call::Request`] turns borrowed licenses back into ordinary ones.
+    #[doc(hidden)]
+    pub const fn plan_end_of_borrowing(&mut self, is_planned: bool) {
+        self.ends_borrowing = is_planned;
     }
 
     /// What this process wants after it has released `tags`.

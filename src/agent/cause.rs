@@ -69,6 +69,39 @@ impl RefusedLicense {
 /// Precedes the cause in the title of an error. Callers match [`AgentError`] exhaustively, so it can get neither a
 /// field nor a variant for it.
 const CAUSE_IN_TITLE: &str = " is denied (cause: ";
+/// Ends the title of a denial without a cause.
+const DENIED: &str = " is denied";
+
+/// The tag and the cause in the title of [`AgentError::denied`].
+fn read_title(title: &str) -> Option<(&str, Option<DenialCause>)> {
+    match title.strip_suffix(')').and_then(|title| title.rsplit_once(CAUSE_IN_TITLE)) {
+        Some((tag, name)) => Some((tag, Some(DenialCause::named(name)))),
+        None => Some((title.strip_suffix(DENIED)?, None)),
+    }
+}
+
+/// The message of [`AgentError::Refused`]. A checkout's denial is for the product's user, who cannot buy or configure.
+pub(super) fn refusal_text(code: &str, title: &str, detail: &str) -> String {
+    let Some((tag, cause)) = read_title(title) else {
+        return format!("refused by the license server: {title}: {detail} ({code})");
+    };
+    match cause {
+        Some(DenialCause::Expired) => {
+            format!("The license for {tag} has expired. Ask your license administrator to renew it.")
+        }
+        Some(DenialCause::Suspended) => {
+            format!("The vendor has suspended the license for {tag}. Ask your license administrator.")
+        }
+        Some(DenialCause::NotPurchased) => {
+            format!("Your organization has no license for {tag}. Ask your license administrator.")
+        }
+        Some(DenialCause::Busy) => {
+            format!("Too few licenses for {tag} are free. Try again later, or ask your license administrator.")
+        }
+        // These details name the license, and what to do.
+        Some(DenialCause::Other) | None => detail.into(),
+    }
+}
 
 impl AgentError {
     /// The error of a checkout that lacks the license `tag`.
@@ -77,7 +110,7 @@ impl AgentError {
     pub fn denied(code: &str, tag: &str, detail: &str, cause: Option<DenialCause>) -> Self {
         let title = match cause {
             Some(cause) => format!("{tag}{CAUSE_IN_TITLE}{cause})"),
-            None => format!("{tag} is denied"),
+            None => format!("{tag}{DENIED}"),
         };
         Self::Refused { code: code.into(), title, detail: detail.into(), number: None }
     }
@@ -86,10 +119,7 @@ impl AgentError {
     #[must_use]
     pub fn denial_cause(&self) -> Option<DenialCause> {
         let Self::Refused { code, title, .. } = self else { return None };
-        match title.strip_suffix(')').and_then(|title| title.rsplit_once(CAUSE_IN_TITLE)) {
-            Some((_, name)) => Some(DenialCause::named(name)),
-            None => DenialCause::implied_by(code),
-        }
+        read_title(title).and_then(|(_, cause)| cause).or_else(|| DenialCause::implied_by(code))
     }
 }
 

@@ -149,6 +149,14 @@ impl Record {
         self.claims.others.iter().fold(own.clone(), |total, other| total.union(&share(other)))
     }
 
+    /// A borrowed license that the product would keep for other processes, although this one keeps only `kept`.
+    pub(super) fn borrowed_for_others(&self, kept: &[LicenseCount], now: Now) -> Option<String> {
+        let kept = Counts::of(kept);
+        let total = self.total_with(&kept, now);
+        let stays = |borrowed: &LicenseCount| total.get(&borrowed.tag).min(borrowed.count) > kept.get(&borrowed.tag);
+        self.borrowed().into_iter().find(stays).map(|borrowed| borrowed.tag)
+    }
+
     /// The claim of this process without its seats, and what the product needs then. `None`: no process needs a seat.
     pub(super) fn without_own_seats(&self, now: Now) -> (Claim, Option<Vec<LicenseCount>>) {
         let lasts = |tag: &str| self.licenses().iter().any(|held| held.tag == tag && held.lease_seconds.is_none());
@@ -266,7 +274,7 @@ impl Core {
         let is_wanted = |total: &Counts| *total == Counts::of(&record.wanted());
         let claim = match call {
             Call::Register { token, new_key: false } => return has_company && self.is_registered_with(token),
-            Call::Request(licenses) => {
+            Call::Request(licenses) if !self.ends_borrowing => {
                 let rest = self.not_inherited(licenses, now);
                 let claim = Claim::requested(&rest);
                 let is_held = claim.licenses.missing(&record.held(now)).is_empty();
@@ -283,6 +291,7 @@ impl Core {
         };
         let Some(claim) = claim else { return false };
         self.record.claims.own = claim;
+        self.silence = None;
         true
     }
 }

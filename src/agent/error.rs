@@ -8,13 +8,15 @@ use std::path::PathBuf;
 #[derive(Debug, thiserror::Error)]
 pub enum AgentError {
     /// The server refused and signed the refusal, so it is authoritative.
-    #[error("refused by the license server: {title}: {detail} ({code})")]
+    #[error("{}", crate::cause::refusal_text(code, title, detail))]
     Refused { code: String, title: String, detail: String, number: Option<u64> },
     /// Something on the way answered without a signature, so it is only a hint.
     #[error("{0}; this answer has no signature")]
     Unsigned(RefusedAnswer<'static>),
     /// No server answered in time.
-    #[error("no license server answered within {seconds} s, {attempts} attempts; the last one: {last}")]
+    #[error(
+        "no license server answered within {seconds} s; check the network or VPN, or ask your license administrator ({last})"
+    )]
     Unreachable { seconds: u64, attempts: u32, last: String },
     /// Waiting does not help: a wrong name or issuer of a certificate, another root, or a wrong password of the proxy.
     #[error("the settings do not fit the server: {0}")]
@@ -40,7 +42,30 @@ pub enum AgentError {
     Pki(#[from] PkiError),
 }
 
+/// Begins `what` in the errors of [`AgentError::needs_connection`]. Callers match [`AgentError`] exhaustively, so it
+/// can get no variant for them.
+const NO_CONNECTION: &str = "no connection string";
+/// The same for a call of an agent without any URL.
+pub(super) const SERVER_URL: &str = "the URL of the license server";
+
 impl AgentError {
+    /// The error of a product without a connection string. `details` completes "no connection string".
+    #[doc(hidden)]
+    #[must_use]
+    pub fn no_connection(details: &str, advice: &str) -> Self {
+        Self::invalid(format!("{NO_CONNECTION} {details}"), advice)
+    }
+
+    /// Whether the product has no connection string yet, so that it should ask its user for one. The code is `invalid`.
+    #[must_use]
+    pub fn needs_connection(&self) -> bool {
+        match self {
+            Self::Invalid { what, .. } => what.starts_with(NO_CONNECTION),
+            Self::Incomplete { what } => *what == SERVER_URL,
+            _ => false,
+        }
+    }
+
     pub fn invalid(what: impl ToString, why: impl ToString) -> Self {
         Self::Invalid { what: what.to_string(), why: why.to_string() }
     }

@@ -3,13 +3,14 @@
 use crate::idle::Reclaim;
 use crate::message::{AnswerBody, RefusedAnswer, SignedAnswer};
 use crate::record::{Pending, Wanted};
+use crate::silence::SHORTEST_WAIT;
 use crate::{AgentError, Call, Core, Directory, Failure, Next, Now, Request, Retry};
 
 /// The pause between two passes through the addresses doubles from the first value to the last.
 const FIRST_PAUSE: u64 = 100;
 const LAST_PAUSE: u64 = 10_000;
-/// A round ends with the limit of a wait, but it outlasts a failover.
-const SHORTEST_WAIT: u64 = 5_000;
+/// How long a server holds the renewal of a waiter.
+const HELD_POLL: u64 = 1_000;
 /// The takeover of a pair, which is the slowest failover with the default timing, ends within this time.
 const FAILOVER: u64 = 8_000;
 /// The timeout of one attempt.
@@ -52,7 +53,6 @@ pub(super) struct Round {
     started: u64,
     /// The uptime at which even a running attempt ends, so that the product can care for its seats.
     pub latest: u64,
-    attempts: u32,
     retry: Retry,
     /// The attempt only asks for the time.
     asks_time: bool,
@@ -65,8 +65,6 @@ pub(super) struct Round {
     pass_began: u64,
     /// A server has asked for a pause until this uptime.
     quiet_until: u64,
-    /// The last failure of each URL.
-    reasons: Vec<(String, String)>,
 }
 
 impl Round {
@@ -82,30 +80,18 @@ impl Round {
             request: [0; 32],
             started: core.now.uptime,
             latest: u64::MAX,
-            attempts: 0,
             retry: Retry::new(FIRST_PAUSE, last_pause),
             corrected: false,
             next_key_signs: false,
             mismatches: 0,
             pass_began: core.now.uptime,
             quiet_until: 0,
-            reasons: Vec::new(),
         })
     }
 
     pub(super) fn then(mut self: Box<Self>, call: Call, wait_ms: Option<u64>) -> Box<Self> {
         self.then = Some((call, wait_ms));
         self
-    }
-
-    fn note_failure(&mut self, url: &str, why: String) {
-        self.reasons.retain(|(failed, _)| failed != url);
-        self.reasons.push((url.to_owned(), why));
-        self.attempts += 1;
-    }
-
-    fn failures(&self) -> String {
-        Vec::from_iter(self.reasons.iter().map(|(url, why)| format!("{url}: {why}"))).join("; ")
     }
 
     /// Goes on at once with another request.
@@ -130,12 +116,14 @@ impl Core {
         };
         (round.sent, round.request) = (self.now, request);
         self.has_sent_first_request |= round.job == Job::Register && !round.asks_time && self.first_request.is_some();
+        let is_held = round.job == Job::RenewSeats && self.record.queue.is_some();
+        self.await_response(self.now.uptime + if is_held { HELD_POLL } else { 0 }, self.now);
         Ok(Request {
             url: self.url().to_owned(),
             body,
             time: if round.asks_time { self.record.time.newest } else { self.time() },
             or_later: round.asks_time,
-            timeout_ms: round.latest.saturating_sub(self.now.uptime).clamp(1, ATTEMPT),
+            timeout_ms: round.latest.saturating_sub(self.now.uptime).min(self.attempt_limit()).clamp(1, ATTEMPT),
         })
     }
 
@@ -164,12 +152,14 @@ impl Core {
         self.learn_addresses(&directory);
         self.record.time.learn(verified.answer.time, self.now);
         self.record.silent_since = None;
+        self.silence = None;
         let skew = matches!(&verified.answer.body, AnswerBody::Refused(refused) if refused.code == "clock-skew");
         if round.asks_time || skew && !round.corrected {
             (round.asks_time, round.corrected) = (false, true);
             return Ok(Next::Attempt(round));
         }
         if skew {
+            self.await_response(self.now.uptime, self.now);
             return self.again(round, "the clock keeps changing".into(), Setback::ServerError);
         }
         let (is_registration, request, sent) = (round.job == Job::Register, round.request, round.sent);
@@ -227,6 +217,9 @@ impl Core {
             _ if problem.status == 429 => Setback::Busy,
             _ => Setback::ServerError,
         };
+        if let Some(silence) = &mut self.silence {
+            silence.has_met_node = true;
+        }
         self.again(round, problem.to_string(), setback)
     }
 
@@ -269,9 +262,9 @@ impl Core {
             Failure::Dates | Failure::Network => return self.elsewhere(round, why),
             Failure::Mismatch => {
                 round.mismatches += 1;
-                round.note_failure(self.url(), why);
+                self.note_failure(why);
                 if round.mismatches >= self.urls().len() {
-                    return Err(self.give_up(AgentError::Mismatch(round.failures())));
+                    return Err(self.give_up(AgentError::Mismatch(self.failures())));
                 }
                 return self.go_on_after(round, Setback::NotHere);
             }
@@ -284,7 +277,7 @@ impl Core {
     }
 
     fn again(&mut self, mut round: Box<Round>, why: String, setback: Setback) -> Result<Next, AgentError> {
-        round.note_failure(self.url(), why);
+        self.note_failure(why);
         (round.corrected, round.mismatches) = (false, 0);
         self.go_on_after(round, setback)
     }
@@ -301,6 +294,7 @@ impl Core {
         };
         let at_least = round.quiet_until.saturating_sub(self.now.uptime);
         let age = self.now.uptime.saturating_sub(round.started);
+        let patience = self.patience_left(self.now);
         let mut pause = 0;
         if pauses {
             // A pass that has waited for timeouts has had its pause, and the next node may take over any moment.
@@ -309,23 +303,20 @@ impl Core {
             let every = self.record.pace().unwrap_or(u64::MAX);
             let longest = every / if round.job == Job::RenewSeats { 4 } else { 2 };
             let backoff = if has_waited && is_failover { 0 } else { round.retry.next(0) };
-            pause = backoff.max(at_least).min(longest);
+            pause = backoff.min(patience).max(at_least).min(longest);
             round.pass_began = self.now.uptime.saturating_add(pause);
             round.quiet_until = 0;
         }
         let wait = self.record.claims.own.waits_until.map_or(u64::MAX, |until| until.saturating_sub(round.started));
         let timeout = self.timeout_ms.min(round.latest.saturating_sub(round.started)).min(wait.max(SHORTEST_WAIT));
-        if age.saturating_add(pause) < timeout {
+        if age.saturating_add(pause) < timeout && patience > 0 && pause <= patience {
             return Ok(if pauses { Next::Pause(round, pause) } else { Next::Attempt(round) });
         }
-        self.record.silent_since = self.record.silent_since.or(Some(self.time()));
-        let unreachable = || AgentError::Unreachable {
-            seconds: timeout.div_ceil(1_000),
-            attempts: round.attempts,
-            last: round.failures(),
-        };
+        self.record.silent_since = self.record.silent_since.or(self.silent_since(self.now)).or(Some(self.time()));
+        let unreachable = || self.timed_out(self.now).unwrap_or_else(|| self.unreachable(timeout));
+        let error = unreachable();
         self.schedule.outage = Some(unreachable());
-        let error = self.give_up(unreachable());
+        let error = self.give_up(error);
         self.wait_at_least(at_least);
         Err(error)
     }
@@ -333,6 +324,9 @@ impl Core {
     pub(super) fn give_up(&mut self, error: AgentError) -> AgentError {
         self.record.last_failure = Some((self.time(), error.to_string()));
         self.unsaved = true;
+        if !error.is_temporary() {
+            self.silence = None;
+        }
         self.hold_off();
         error
     }

@@ -33,6 +33,8 @@ pub(super) struct Carried<'a> {
     label: &'a str,
     #[serde(skip_serializing_if = "Option::is_none")]
     release_date: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    machine: Option<String>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     wait: bool,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
@@ -62,6 +64,7 @@ impl Core {
             user: &self.record.user,
             label: &self.record.label,
             release_date: self.record.release_date.as_deref(),
+            machine: self.record.machine(),
             wait: *waits,
             enforce: self.record.enforces,
         })

@@ -1,6 +1,6 @@
 //! Chooses the user, the host and the label that a product sends: the configured names, or those of its environment.
 
-use crate::record::{Record, Wanted};
+use crate::record::{DEFAULT_SN_BYTES, Record, Wanted};
 use crate::{Core, Now, Product};
 
 /// What a process knows about itself beyond its settings. It is never stored.
@@ -16,6 +16,10 @@ pub struct LocalIdentity {
     pub keeps_label: bool,
     /// [`Product::host_name`] is the name of the machine, and not somebody's choice.
     pub host_is_default: bool,
+    /// [`Product::sn`] is derived from the machine, and not somebody's choice.
+    pub sn_is_default: bool,
+    /// The ID of the machine and its name, on two lines. Only a hash of them is sent.
+    pub machine: Option<String>,
     /// The token of a job, if it does not come from the connection string.
     pub token: Option<String>,
     /// The user is empty only because the list of settings had none.
@@ -91,6 +95,18 @@ impl Record {
         let stored = self.product.as_ref()?.host_name.as_ref();
         let machine = self.local.host.as_ref();
         non_empty(if self.host_is_default { machine.or(stored) } else { stored.or(machine) }).cloned()
+    }
+
+    /// The `machine` of a request for licenses. It differs for each vendor, so it cannot link their products.
+    pub(super) fn machine(&self) -> Option<String> {
+        let sn = &self.product.as_ref()?.sn;
+        let looks_generated = hex::decode(sn).is_ok_and(|bytes| bytes.len() == DEFAULT_SN_BYTES);
+        if self.job.is_none() && (self.has_own_sn || !looks_generated) {
+            return None;
+        }
+        let vendor = self.trust.root_fingerprint()?.replace(':', "");
+        let text = format!("licraft machine\n{vendor}\n{}", self.local.machine.as_ref()?);
+        Some(hex::encode(&crypto::sha256(text.to_ascii_lowercase().as_bytes())[..16]))
     }
 
     /// The `host` of a request for licenses. An empty one makes the server forget the names that it has.

@@ -37,6 +37,7 @@ mod seats;
 mod settings;
 mod sharing;
 mod signed;
+mod silence;
 #[cfg(feature = "simulation")]
 mod simulation;
 mod status;
@@ -65,6 +66,8 @@ pub use schedule::Retry;
 pub use settings::{Product, Settings, Setup};
 #[doc(hidden)]
 pub use sharing::Leases;
+#[doc(hidden)]
+pub use silence::TimeLimit;
 pub use status::{LicenseLine, Status};
 pub use time::Now;
 #[doc(hidden)]
@@ -86,6 +89,10 @@ pub struct Core {
     /// How long one call keeps trying.
     pub timeout_ms: u64,
     search: addresses::Search,
+    silence: Option<silence::Silence>,
+    time_limit: Option<TimeLimit>,
+    /// The next [`Call::Request`] turns borrowed licenses back into ordinary ones.
+    ends_borrowing: bool,
     /// The key and the last counter for renewals of seats. After a restart, the agent sends a signed request.
     renewals: Option<(renewal::SeatKey, u64)>,
     schedule: schedule::Schedule,
@@ -166,6 +173,9 @@ impl Core {
             now,
             timeout_ms,
             search: addresses::Search::default(),
+            silence: None,
+            time_limit: None,
+            ends_borrowing: false,
             renewals: None,
             schedule,
             simulated: false,
@@ -268,6 +278,7 @@ impl Core {
         let mut status = Status { storage_failure: self.storage.failure.clone(), ..Status::of(&self.record, now) };
         self.hide_reclaimed(&mut status);
         self.add_inherited(&mut status, now);
+        status.outage = self.outage_line(&status, now);
         status
     }
 

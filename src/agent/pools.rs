@@ -93,7 +93,7 @@ impl Core {
     #[doc(hidden)]
     pub fn pool_queries(&self, token: Option<&str>, tag: Option<&str>, now: Now) -> Result<Vec<Request>, AgentError> {
         if self.record.urls.is_empty() {
-            return Err(AgentError::Incomplete { what: "the URL of the license server" });
+            return Err(AgentError::Incomplete { what: crate::error::SERVER_URL });
         }
         let key = self.record.key(false)?;
         let mut header = Header::typ(POOL_QUERY_TYP).with_key(&key.public_key());

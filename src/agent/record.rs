@@ -15,6 +15,8 @@ use std::sync::Arc;
 
 /// A record with another format is refused.
 const FORMAT: u32 = 2;
+/// A default serial number is this many bytes in hexadecimal digits.
+pub(super) const DEFAULT_SN_BYTES: usize = 8;
 
 /// A private key, stored as base64 of PKCS#8.
 #[derive(Clone, Debug)]
@@ -102,6 +104,8 @@ pub(super) enum Wanted {
         licenses: Vec<LicenseCount>,
         #[serde(default)]
         borrow_days: Option<u64>,
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        ends_borrowing: bool,
     },
     RenewAuthorization,
     RenewId {
@@ -112,7 +116,7 @@ pub(super) enum Wanted {
 
 impl Wanted {
     pub(super) const fn authorize(licenses: Vec<LicenseCount>) -> Self {
-        Self::Authorize { licenses, borrow_days: None }
+        Self::Authorize { licenses, borrow_days: None, ends_borrowing: false }
     }
 
     /// Whether the outcome must be known before the next request. After a lost answer to one of these, the agent does
@@ -157,6 +161,9 @@ pub(super) struct Record {
     /// The fingerprints that replace `tls_ca_pem` since the server has rotated its keys.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub learned_tls_ca: Option<String>,
+    /// The operator has named another server or CA since the last contact.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_untried_server: bool,
     pub proxy: Option<String>,
     pub private: bool,
     pub product: Option<Product>,
@@ -197,6 +204,9 @@ pub(super) struct Record {
     /// The product's host name is that of the machine on which it has registered, and not a setting.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub host_is_default: bool,
+    /// The serial number is a setting. Older agents have not recorded this.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_own_sn: bool,
     /// No process has had a host name to send, so the server has none to forget. Older agents have not recorded this.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub never_had_host: bool,
@@ -368,9 +378,12 @@ impl Record {
         (self.user, self.label) = (user, label);
         self.device = settings.device.or(self.device.take());
         self.private = settings.private.unwrap_or(self.private);
+        if product.as_ref().is_some_and(|new| !new.sn.is_empty()) {
+            self.has_own_sn = !self.local.sn_is_default;
+        }
         if let Some(new) = product.as_mut().filter(|new| new.sn.is_empty()) {
             let stored = self.product.as_ref().map(|old| old.sn.clone()).filter(|sn| !sn.is_empty());
-            new.sn = stored.unwrap_or_else(|| hex::encode(crypto::random::bytes::<8>()));
+            new.sn = stored.unwrap_or_else(|| hex::encode(crypto::random::bytes::<DEFAULT_SN_BYTES>()));
         }
         if let (Some(old), Some(new)) = (&self.product, &product)
             && (&old.pid, &old.sn) != (&new.pid, &new.sn)
@@ -420,6 +433,7 @@ impl Record {
 
     pub(super) fn contacted(&mut self, at: u64) {
         self.last_contact = Some(at);
+        self.has_untried_server = false;
         self.last_failure = None;
         self.silent_since = None;
     }

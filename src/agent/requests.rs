@@ -25,6 +25,10 @@ struct Extended<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     host: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
+    machine: Option<String>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    end_borrowing: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
     authorize: Option<Carried<'a>>,
 }
 
@@ -98,7 +102,7 @@ impl Core {
             ..RequestPayload::default()
         };
         payload.kind = match &pending.wanted {
-            Wanted::Authorize { licenses, borrow_days } => {
+            Wanted::Authorize { licenses, borrow_days, .. } => {
                 (payload.licenses, payload.borrow_days) = (Some(licenses.clone()), *borrow_days);
                 payload.must_understand.extend(borrow_days.map(|_| "borrow".to_owned()));
                 payload.wait = (record.queue.is_some() || pending.waits).then_some(true);
@@ -141,10 +145,15 @@ impl Core {
         let separately = payload.wait.is_some() && self.record.waits_separately(self.now);
         let enforce =
             self.record.enforces && matches!(payload.kind, RequestType::Authorize | RequestType::RenewAuthorization);
-        let host = if payload.kind == RequestType::Authorize { self.record.current_host() } else { None };
+        let is_authorize = payload.kind == RequestType::Authorize;
+        let host = if is_authorize { self.record.current_host() } else { None };
+        let machine = if is_authorize { self.record.machine() } else { None };
+        let open = self.record.pending.as_ref().map(|pending| &pending.wanted);
+        let end_borrowing = is_authorize && matches!(open, Some(Wanted::Authorize { ends_borrowing: true, .. }));
         let authorize = if payload.kind == RequestType::Register { self.carried() } else { None };
-        let bytes = serde_json::to_vec(&Extended { payload, separately, enforce, host, authorize })
-            .expect("a struct of strings and numbers always serialises");
+        let bytes =
+            serde_json::to_vec(&Extended { payload, separately, enforce, host, machine, end_borrowing, authorize })
+                .expect("a struct of strings and numbers always serialises");
         let body = serde_json::to_vec(&Jws::sign(key, header, &bytes)?).expect("a struct of strings always serialises");
         Ok((body, sha256(&bytes)))
     }

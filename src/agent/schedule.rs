@@ -186,6 +186,7 @@ impl Core {
 
     pub(super) fn succeeded(&mut self) {
         self.schedule.outage = None;
+        self.silence = None;
         (self.schedule.retry, self.schedule.paused_until) = (Retry::new(FIRST_PAUSE, LAST_PAUSE), 0);
         (self.record.silent_since, self.record.last_failure) = (None, None);
     }

@@ -75,6 +75,9 @@ pub struct Setup {
     pub send_login_name: Option<bool>,
     /// Whether the name of the machine is sent if no host name is configured. Default: true for a checkout.
     pub send_host_name: Option<bool>,
+    /// A checkout gives up when no server has responded for this many milliseconds, however long it would wait for a
+    /// busy seat. Default: only its time limit applies.
+    pub server_wait_ms: Option<u64>,
     #[doc(hidden)]
     pub local: LocalIdentity,
 }
@@ -86,7 +89,7 @@ impl Setup {
     }
 
     /// As [`Settings::parse`], and also reads `require_proof`, `enforce`, `release_date`, `ephemeral`, `connection`,
-    /// `send_login_name` and `send_host_name`.
+    /// `send_login_name`, `send_host_name` and `server_wait_ms`.
     ///
     /// # Errors
     /// When a name is unknown, or a value is malformed.
@@ -96,6 +99,7 @@ impl Setup {
         let mut connection = None;
         let mut send_login_name = None;
         let mut send_host_name = None;
+        let mut server_wait_ms = None;
         let flag = |name: &str, value: &str| {
             value.parse().map_err(|_| AgentError::invalid(format!("the setting {name:?}"), "expected true or false"))
         };
@@ -106,6 +110,10 @@ impl Setup {
                 Some((name @ "enforce", value)) => enforce = Some(flag(name, value)?),
                 Some((name @ "send_login_name", value)) => send_login_name = Some(flag(name, value)?),
                 Some((name @ "send_host_name", value)) => send_host_name = Some(flag(name, value)?),
+                Some((name @ "server_wait_ms", value)) => {
+                    let wrong = |_| AgentError::invalid(format!("the setting {name:?}"), "expected a whole number");
+                    server_wait_ms = Some(value.parse().map_err(wrong)?);
+                }
                 Some(("release_date", value)) => release_date = value,
                 Some(("connection", value)) => connection = Some(value.parse()?),
                 _ => others.push(pair),
@@ -121,6 +129,7 @@ impl Setup {
             enforce,
             send_login_name,
             send_host_name,
+            server_wait_ms,
             local: LocalIdentity { user_is_omitted, ..LocalIdentity::default() },
             release_date: Some(release_date.into()),
             ..Self::new(settings, product)

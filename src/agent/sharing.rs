@@ -62,6 +62,9 @@ impl Core {
         if record.time.newest == self.record.time.newest && record.time.at(now) < self.record.time.at(now) {
             record.time = self.record.time.clone();
         }
+        if record.last_contact != self.record.last_contact {
+            self.silence = None;
+        }
         self.record = record;
         self.unsaved = false;
         self.follow_leases(leases, now);
@@ -83,6 +86,9 @@ impl Core {
         let is_same_boot = now.boot != 0 || !record.claims.others.is_empty();
         if is_newer && is_same_boot {
             record.wanted = Some(record.wanted());
+            if record.lease_start != leases.start {
+                self.silence = None;
+            }
             record.lease_start = leases.start;
             self.reclaims.clone_from(&leases.reclaims);
             record.keep_seats(&[record.borrowed(), leases.seats.clone()].concat());

@@ -39,7 +39,7 @@ pub struct Status {
     pub expires: Option<String>,
     /// Until when the server keeps the registration without contact.
     pub grace_until: Option<String>,
-    /// While no server answers: since when, and until when the product continues.
+    /// While no server answers: since when, what that means for the product, and which servers the agent has tried.
     pub outage: Option<String>,
     /// The date from which the product may enforce; only when out of compliance.
     pub enforcement_date: Option<String>,
@@ -174,7 +174,7 @@ impl Status {
             next_contact: authorization.map(|a| date(a.next_contact)),
             expires: authorization.map(|a| date(a.expires)),
             grace_until: authorization.map(|a| date(a.expires.saturating_add(GRACE))),
-            outage: outage_line(record, now),
+            outage: None,
             enforcement_date: grants.iter().filter_map(|grant| grant.enforce_from).chain(enforce_from).min().map(date),
             certificate_expires: registration.map(|r| date(r.certificate.not_after)),
             last_contact: record.last_contact.map(date),
@@ -199,6 +199,26 @@ impl Status {
 }
 
 impl crate::Core {
+    /// A product that has its licenses hears of an outage when a round has failed, and one that lacks some at once.
+    pub(super) fn outage_line(&self, status: &Status, clocks: Now) -> Option<String> {
+        let record = &self.record;
+        let mut missing = record.wanted();
+        missing.retain(|wanted| status.count(&wanted.tag) < wanted.count);
+        let is_waiting = !missing.is_empty() || record.registration.is_none();
+        let since = record.silent_since.or(self.silent_since(clocks).filter(|_| is_waiting))?;
+        let mut line = format!("No server has answered since {}", date(since));
+        if !missing.is_empty() {
+            let tags: Vec<&str> = missing.iter().map(|license| license.tag.as_str()).collect();
+            line.push_str(&format!(": the product is without {}", tags.join(", ")));
+        } else if let Some(validity) = validity(record, clocks) {
+            line.push_str(&format!(": {validity}"));
+        }
+        if self.silence.is_some() {
+            line.push_str(&format!(" ({})", self.failures()));
+        }
+        Some(line)
+    }
+
     /// What to tell the user while this license is in its grace period.
     #[must_use]
     pub fn grace_notice(&self, tag: &str, now: Now) -> Option<String> {
@@ -251,19 +271,26 @@ fn authorization_line(record: &Record, grants: &[Grant<'_>], clocks: Now) -> (&'
     (state, if ended { "Lease Ended".into() } else { format!("{words} ({})", date(authorization.authorized)) })
 }
 
-fn outage_line(record: &Record, now: u64) -> Option<String> {
-    let since = date(record.silent_since?);
-    let authorization = record.authorization.as_ref().filter(|_| record.registration.is_some());
-    let Some(authorization) = authorization else { return Some(format!("No server has answered since {since}")) };
-    let (expires, grace) = (authorization.expires, authorization.expires.saturating_add(GRACE));
-    let means = match now {
-        now if now < expires => format!("the authorization is valid until {}", date(expires)),
-        now if now < grace => {
-            format!("the authorization has expired; the server keeps the registration until {}", date(grace))
-        }
-        _ => format!("the registration expired on {}", date(grace)),
-    };
-    Some(format!("No server has answered since {since}: {means}"))
+/// How long the product can go on without a server.
+fn validity(record: &Record, clocks: Now) -> Option<String> {
+    let authorization = record.authorization.as_ref().filter(|_| record.registration.is_some())?;
+    let now = record.time.at(clocks);
+    let grace = authorization.expires.saturating_add(GRACE);
+    let lease_end = |license| Some(now.saturating_add(record.lease_left(license, clocks)?));
+    if let Some(end) = authorization.licenses.iter().filter_map(lease_end).min() {
+        return Some(format!("the seats last until {}", date(end)));
+    }
+    if let Some(end) = authorization.licenses.iter().filter_map(|license| license.borrowed_until).min() {
+        return Some(format!("the licenses are borrowed until {}", date(end)));
+    }
+    if now >= grace {
+        return Some(format!("the registration expired on {}", date(grace)));
+    }
+    if now >= authorization.expires {
+        return Some(format!("the authorization has expired; the server keeps the registration until {}", date(grace)));
+    }
+    let has_licenses = !authorization.licenses.is_empty();
+    has_licenses.then(|| format!("the authorization is valid until {}", date(authorization.expires)))
 }
 
 fn transport_line(record: &Record) -> String {

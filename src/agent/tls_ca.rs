@@ -48,6 +48,7 @@ impl Record {
     pub(super) fn set_tls_ca(&mut self, setting: String) {
         if setting != self.tls_ca_pem {
             if !self.knows_ca(&setting) {
+                self.has_untried_server = true;
                 self.learned = crate::addresses::Learned::default();
             }
             self.learned_tls_ca = None;
