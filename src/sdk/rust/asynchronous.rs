@@ -113,6 +113,15 @@ impl Agent {
         self.drive(Call::Request(licenses), Some(limit)).await
     }
 
+    /// As [`Client::end_borrowing`].
+    #[doc(hidden)]
+    pub async fn end_borrowing(&self, licenses: Vec<LicenseCount>) -> Result<Option<String>, AgentError> {
+        let _turn = self.turn.lock().await;
+        let client = self.client.clone();
+        let result = tokio::task::spawn_blocking(move || client.end_borrowing(&licenses)).await;
+        result.map_err(|error| AgentError::invalid("the return", error))?
+    }
+
     async fn drive(&mut self, call: Call, wait: Option<Duration>) -> Result<(), AgentError> {
         let _turn = self.turn.lock().await;
         let first = if self.file.is_some() { Event::Export(call) } else { Event::Call(call) };

@@ -1,14 +1,13 @@
 //! Checks the server's TLS certificate: its authority, its name, and its dates by the time of the server.
 
 use agent::{AgentError, SHA256};
-use crypto::certificate::{certificates_from_pem, validity};
+use crypto::certificate::{certificates_from_pem, parse, validity};
 use crypto::sha256;
 use rustls::client::WebPkiServerVerifier;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::{DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
 use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
-use std::sync::Arc;
-
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 pub(super) fn provider() -> Arc<rustls::crypto::CryptoProvider> {
@@ -26,6 +25,14 @@ fn pins(text: &str) -> Result<Vec<[u8; 32]>, AgentError> {
     })
 }
 
+/// The issuer's name. A stranger has chosen it, so it is cut to one short line.
+fn issuer(der: &[u8]) -> String {
+    let Ok(certificate) = parse(der) else { return String::new() };
+    let name = certificate.issuer();
+    let first = name.iter_common_name().chain(name.iter_organization()).find_map(|part| part.as_str().ok());
+    first.unwrap_or_default().chars().filter(|letter| !letter.is_control()).take(agent::message::MAX_TEXT).collect()
+}
+
 #[derive(Clone, Debug, Default)]
 pub(super) struct Verifier {
     pub authorities: Vec<Vec<u8>>,
@@ -34,6 +41,8 @@ pub(super) struct Verifier {
     pub now: u64,
     /// The real time can be later than `now`. Such a check is only enough to ask for the time.
     pub or_later: bool,
+    /// Who has issued a certificate that was rejected. That tells the user what is in the way.
+    pub seen_issuer: OnceLock<String>,
 }
 
 impl Verifier {
@@ -82,6 +91,7 @@ impl ServerCertVerifier for Verifier {
         _: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
         self.verify_chain(end_entity, intermediates, name, ocsp)
+            .inspect_err(|_| _ = self.seen_issuer.get_or_init(|| issuer(end_entity)))
     }
 
     fn verify_tls12_signature(

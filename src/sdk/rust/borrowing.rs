@@ -1,8 +1,9 @@
-//! `LICRAFT_BORROW`, with which a user makes a checkout borrow its licenses.
+//! Borrowing and returning for a user who waits for the result, and `LICRAFT_BORROW`, with which a user asks for that.
 
-use agent::{AgentError, LicenseCount, Status};
+use crate::Client;
+use agent::{AgentError, Call, LicenseCount, Status, TimeLimit};
 
-/// The number of days for which a checkout borrows.
+/// The number of days for which a checkout borrows. With 0, it returns what it has borrowed.
 pub const BORROW_VARIABLE: &str = "LICRAFT_BORROW";
 /// No license policy allows a longer period.
 pub const MAX_DAYS: u64 = 365;
@@ -12,10 +13,10 @@ pub fn days_from_environment() -> Result<Option<u64>, AgentError> {
     let value = std::env::var_os(BORROW_VARIABLE).unwrap_or_default();
     let value = value.to_string_lossy();
     match value.trim().parse() {
-        Ok(days @ 1..=MAX_DAYS) => Ok(Some(days)),
+        Ok(days @ 0..=MAX_DAYS) => Ok(Some(days)),
         _ if value.trim().is_empty() => Ok(None),
         _ => {
-            let why = format!("{value:?} is not a number of days from 1 to {MAX_DAYS}; correct it, or unset it");
+            let why = format!("{value:?} is not a number of days from 0 to {MAX_DAYS}; correct it, or unset it");
             Err(AgentError::invalid(BORROW_VARIABLE, why))
         }
     }
@@ -46,4 +47,58 @@ pub fn notices(result: Result<(), AgentError>, status: &Status, licenses: &[Lice
         }
     };
     licenses.iter().map(notice).collect()
+}
+
+fn tags(licenses: &[LicenseCount]) -> String {
+    Vec::from_iter(licenses.iter().map(|license| license.tag.as_str())).join(", ")
+}
+
+impl Client {
+    pub(super) fn borrowed(&self) -> Vec<LicenseCount> {
+        let lines = self.status().licenses.into_iter();
+        let borrowed = lines.filter(|line| line.count > 0 && line.borrowed_until.is_some());
+        borrowed.map(|line| LicenseCount { tag: line.tag, count: line.count }).collect()
+    }
+
+    /// Fails soon unless a server responds. A request that has failed stays open, and the agent would carry it out
+    /// later, although the user was told that nothing has changed.
+    pub(super) fn require_server(&self, unchanged: &str) -> Result<(), AgentError> {
+        match self.within(|now| TimeLimit::new(now, 0, 0), || self.call(Call::Renew)) {
+            Err(AgentError::Unreachable { seconds, attempts, last }) => {
+                Err(AgentError::Unreachable { seconds, attempts, last: format!("{last}; {unchanged}") })
+            }
+            result => result,
+        }
+    }
+
+    /// Returns all borrowed licenses, and keeps `licenses` in use. Returns what to tell the user.
+    ///
+    /// # Errors
+    /// When a license stays borrowed, or no server has confirmed its return.
+    #[doc(hidden)]
+    pub fn end_borrowing(&self, licenses: &[LicenseCount]) -> Result<Option<String>, AgentError> {
+        let known = self.borrowed();
+        // After a return without a response, only the server knows what is still borrowed.
+        if known.is_empty() && self.status().pending.is_none() {
+            return Ok(None);
+        }
+        let unchanged = if known.is_empty() { "nothing was returned".into() } else { tags(&known) + " stays borrowed" };
+        self.require_server(&unchanged)?;
+        let borrowed = self.borrowed();
+        if borrowed.is_empty() {
+            return Ok(None);
+        }
+        self.with_core(|core| core.plan_end_of_borrowing(true));
+        let result = self.call(Call::Request(licenses.into()));
+        self.with_core(|core| core.plan_end_of_borrowing(false));
+        result?;
+        if !self.borrowed().is_empty() {
+            // A server before release 0.7.0 needs two requests. Between them, a waiter can get the seat.
+            let mut kept = licenses.to_vec();
+            kept.retain(|license| borrowed.iter().all(|borrowed| borrowed.tag != license.tag));
+            self.call(Call::Borrow { licenses: kept, days: 0 })?;
+            self.call(Call::Request(licenses.into()))?;
+        }
+        Ok(Some(format!("{} is no longer borrowed", tags(&borrowed))))
+    }
 }

@@ -72,7 +72,9 @@ impl<'a> RunningCall<'a> {
             if is_routine && (is_busy || !core.has_work(now)) {
                 return Action::Done(Ok(()));
             }
-            if is_busy && self.begun.elapsed() < Duration::from_millis(core.timeout_ms) {
+            if is_busy && self.begun.elapsed() < Duration::from_millis(core.timeout_ms) && core.patience_left(now) > 0 {
+                // The other process may be waiting for a silent server.
+                core.await_response(now.uptime, now);
                 return Action::Wait(POLL_TURN);
             }
         }

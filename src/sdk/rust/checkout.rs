@@ -1,11 +1,14 @@
 //! A guard that holds licenses: it registers, waits, renews and releases.
 
+mod borrow;
 mod idle;
 
 use crate::background::Background;
+use crate::default_folder::default_folder;
 use crate::{Client, Connections, LONGEST_SLEEP, borrowing, has_all, system};
-use agent::{AgentError, Call, LicenseCount, Retry, Setup, Status};
+use agent::{AgentError, Call, Core, LicenseCount, Retry, Setup, Status, TimeLimit};
 use parking_lot::Mutex;
+use std::io::Write;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
@@ -15,13 +18,17 @@ use std::time::{Duration, Instant};
 const RELEASE_TIMEOUT: u64 = 10_000;
 /// The pause before a lost seat is requested again, after a wait for it has failed.
 const REJOIN_AFTER: Duration = Duration::from_secs(30);
+/// How often a wait looks whether the user must be told of an outage.
+const LOOK_FOR_OUTAGE: Duration = Duration::from_millis(100);
+/// How many different reasons are printed for one outage. The first attempt may end after the first notice.
+const MAX_OUTAGE_NOTICES: usize = 3;
 /// Denials that can end without a change by an administrator or the vendor.
 pub const TEMPORARY_DENIALS: [&str; 4] = ["queued", "not-enough-licenses", "seats-recovering", "user-capped"];
 
 /// Licenses that are held until this is dropped. A thread renews them.
 ///
-/// They end after their term and its grace period, unless [`Setup::enforce`] is false. During the grace period, the
-/// checkout writes its [`Checkout::notices`] to standard error.
+/// They end after their term and its grace period, unless [`Setup::enforce`] is false. The checkout also writes its
+/// [`Checkout::notices`] to standard error.
 #[must_use = "the licenses are released when it is dropped"]
 pub struct Checkout {
     holder: Arc<Holder>,
@@ -32,6 +39,8 @@ pub struct Checkout {
     /// How long a lost seat is waited for, and since when.
     patience: Duration,
     lost_since: Mutex<Option<Instant>>,
+    /// What has been printed about the present outage.
+    outage_notices: Mutex<Vec<String>>,
 }
 
 struct Holder {
@@ -40,6 +49,7 @@ struct Holder {
     is_job: bool,
     has_token: bool,
     wait: Duration,
+    server_wait: Duration,
     comeback: Mutex<idle::Comeback>,
     /// Why the last wait for a lost seat has failed.
     failure: Mutex<Option<AgentError>>,
@@ -47,9 +57,9 @@ struct Holder {
 }
 
 impl Checkout {
-    /// Gets all of `licenses`, and waits up to `wait` for seats and for the server. It runs as a job if `folder` is
-    /// `None` or the token is for jobs. Without a URL or a connection string in `setup`, it reads `LICRAFT_CONNECTION`,
-    /// or the `LICRAFT_CONNECTION_<NAME>` of its vendor. If `LICRAFT_BORROW` is set, it borrows for that many days.
+    /// Gets all of `licenses`, and waits up to `wait` for seats and for the server. Without a `folder`, it uses the
+    /// default one, and with a token for jobs, none. Without a URL or a connection string in `setup`, it reads `LICRAFT_CONNECTION`,
+    /// or the `LICRAFT_CONNECTION_<NAME>` of its vendor. If `LICRAFT_BORROW` is set, it does what [`Checkout::borrow`] does.
     ///
     /// # Errors
     /// When a license is denied, with the code of the denial and its [`AgentError::denial_cause`], and as
@@ -76,25 +86,24 @@ impl Checkout {
         wait: Duration,
     ) -> Result<Self, AgentError> {
         let borrow_days = borrowing::days_from_environment()?;
-        setup.connection = Connections::for_product(&setup, folder)?.own()?.or(setup.connection);
-        let is_job_token = setup.connection.as_ref().map(|connection| connection.ephemeral);
-        if folder.is_none() && is_job_token == Some(false) {
-            let advice = "give the product a state directory, or use a token of `licraft token create --ephemeral`";
-            return Err(AgentError::invalid("the token is not for jobs", advice));
-        }
-        setup.ephemeral |= folder.is_none() || is_job_token == Some(true);
+        let folder = folder.filter(|folder| !folder.as_os_str().is_empty());
+        choose_connection(&mut setup, folder)?;
         setup.enforce.get_or_insert(true);
         setup.send_login_name.get_or_insert(true);
         setup.send_host_name.get_or_insert(true);
         let is_job = setup.ephemeral;
+        let has_token = setup.connection.is_some();
+        let server_wait = setup.server_wait_ms.map_or(Duration::MAX, Duration::from_millis);
         let client = Client::open_with(folder.unwrap_or(Path::new("")), setup)?;
+        client.transport.lock().may_start_threads = true;
         let patience = wait.max(Duration::from_millis(client.inner.lock().core.timeout_ms));
         let holder = Arc::new(Holder {
             client,
             licenses,
             is_job,
-            has_token: is_job_token.is_some(),
+            has_token,
             wait,
+            server_wait,
             comeback: Mutex::default(),
             failure: Mutex::default(),
             borrow_notices: Mutex::default(),
@@ -102,13 +111,13 @@ impl Checkout {
         let (sender, acquired) = mpsc::channel();
         let worker = holder.clone();
         let thread = Background::start(move || {
-            let result = worker.acquire_for_work();
-            let is_held = result.is_ok();
-            if is_held && let Some(days) = borrow_days {
-                let notices = worker.borrow_held(days);
+            let result = worker.acquire_for_work().and_then(|()| {
+                let notices = borrow_days.map_or(Ok(Vec::new()), |days| worker.obey_borrow_variable(days))?;
                 notices.iter().for_each(|notice| tell(notice));
                 *worker.borrow_notices.lock() = notices;
-            }
+                Ok(())
+            });
+            let is_held = result.is_ok();
             let told = if is_held { worker.tell_grace(&[]) } else { Vec::new() };
             let providers = worker.providers();
             if sender.send(result).is_ok() && is_held {
@@ -124,6 +133,7 @@ impl Checkout {
             process: std::process::id(),
             patience,
             lost_since: Mutex::default(),
+            outage_notices: Mutex::default(),
         })
     }
 
@@ -132,12 +142,41 @@ impl Checkout {
     /// # Errors
     /// As [`Checkout::new`].
     pub fn poll(&self, timeout: Duration) -> Result<bool, AgentError> {
+        let begun = Instant::now();
+        loop {
+            let left = timeout.saturating_sub(begun.elapsed());
+            let is_held = self.poll_quietly(left.min(LOOK_FOR_OUTAGE))?;
+            if is_held {
+                self.outage_notices.lock().clear();
+                return Ok(true);
+            }
+            // The thread of the checkout cannot tell the user: it is blocked in the attempt.
+            self.tell_outage();
+            if left <= LOOK_FOR_OUTAGE {
+                return Ok(false);
+            }
+        }
+    }
+
+    fn poll_quietly(&self, timeout: Duration) -> Result<bool, AgentError> {
         let first_result = self.acquired.lock().recv_timeout(timeout);
         match first_result {
             Ok(Ok(())) if self.holder.is_resting() => self.poll_lost(timeout),
             Ok(result) => result.map(|()| true),
             Err(RecvTimeoutError::Timeout) => Ok(false),
             Err(RecvTimeoutError::Disconnected) => self.poll_lost(timeout),
+        }
+    }
+
+    fn tell_outage(&self) {
+        let mut told = self.outage_notices.lock();
+        match self.client().read_core(Core::outage_notice) {
+            None => told.clear(),
+            Some(notice) if told.len() < MAX_OUTAGE_NOTICES && !told.contains(&notice) => {
+                tell(&notice);
+                told.push(notice);
+            }
+            Some(_) => {}
         }
     }
 
@@ -155,7 +194,8 @@ impl Checkout {
             let Err(denial) = self.holder.verdict() else { break };
             let lost_since = *self.lost_since.lock().get_or_insert(begun);
             let gives_up = self.has_ended() || lost_since.elapsed() >= self.patience;
-            if let Some(error) = self.holder.failure.lock().take().or(gives_up.then_some(denial)) {
+            let failure = self.holder.failure.lock().take().or_else(|| self.holder.outage_after(lost_since.elapsed()));
+            if let Some(error) = failure.or(gives_up.then_some(denial)) {
                 *self.lost_since.lock() = None;
                 return Err(error);
             }
@@ -188,12 +228,15 @@ impl Checkout {
         self.client().status()
     }
 
-    /// What a product without a terminal should show its user: the result of `LICRAFT_BORROW`, and the last day of each
-    /// grace period.
+    /// What a product without a terminal should show its user: the result of `LICRAFT_BORROW`, the last day of each
+    /// grace period, and that no server can be reached while a license is missing.
     #[must_use]
     pub fn notices(&self) -> Vec<String> {
         let mut notices = self.holder.borrow_notices.lock().clone();
         notices.extend(self.client().grace_notices(&self.holder.licenses));
+        if !self.is_held() {
+            notices.extend(self.client().read_core(Core::outage_notice));
+        }
         notices
     }
 
@@ -234,7 +277,25 @@ impl Drop for Checkout {
 
 fn tell(notice: &str) {
     // A product without a terminal must not fail for this.
-    _ = system::tell(notice);
+    _ = writeln!(std::io::stderr(), "licraft: {notice}");
+}
+
+fn milliseconds(time: Duration) -> u64 {
+    u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
+}
+
+/// Finds the connection string, and decides whether the product is a job.
+fn choose_connection(setup: &mut Setup, folder: Option<&Path>) -> Result<(), AgentError> {
+    let has_folder = folder.is_some();
+    // A job needs no home directory. A product gets this error when it opens the directory.
+    let folder = folder.map(Path::to_owned).or_else(|| default_folder(setup).ok());
+    setup.connection = Connections::for_product(setup, folder.as_deref())?.own()?.or(setup.connection.take());
+    setup.ephemeral |= match &setup.connection {
+        Some(connection) => connection.ephemeral,
+        // Inside `licraft agent run`, it uses the seats of that job, and leaves no directory behind.
+        None => !has_folder && !folder.is_some_and(|folder| Client::exists(&folder)),
+    };
+    Ok(())
 }
 
 impl Holder {
@@ -242,27 +303,37 @@ impl Holder {
         has_all(&self.client.status(), &self.licenses)
     }
 
-    /// A checkout never returns what the product has borrowed.
-    fn borrowed(&self) -> Vec<LicenseCount> {
-        let lines = self.client.status().licenses.into_iter();
-        let borrowed = lines.filter(|line| line.count > 0 && line.borrowed_until.is_some());
-        borrowed.map(|line| LicenseCount { tag: line.tag, count: line.count }).collect()
-    }
-
     fn is_borrowed(&self, wanted: &LicenseCount) -> bool {
-        self.borrowed().iter().any(|borrowed| borrowed.tag == wanted.tag && borrowed.count >= wanted.count)
+        self.client.borrowed().iter().any(|borrowed| borrowed.tag == wanted.tag && borrowed.count >= wanted.count)
     }
 
     fn request(&self) -> Vec<LicenseCount> {
         let needed: Vec<_> = self.licenses.iter().filter(|wanted| !self.is_borrowed(wanted)).collect();
-        let kept =
-            self.borrowed().into_iter().filter(|borrowed| needed.iter().all(|wanted| wanted.tag != borrowed.tag));
+        let kept = self
+            .client
+            .borrowed()
+            .into_iter()
+            .filter(|borrowed| needed.iter().all(|wanted| wanted.tag != borrowed.tag));
         kept.chain(needed.iter().copied().cloned()).collect()
     }
 
     /// Borrowed licenses must work offline.
     fn needs_no_server(&self) -> bool {
         self.licenses.iter().all(|wanted| self.is_borrowed(wanted)) && self.is_held()
+    }
+
+    /// As [`Self::acquire`], for a caller who waits.
+    fn acquire_in_time(&self, wait: Duration) -> Result<(), AgentError> {
+        let limit = |now| TimeLimit::new(now, milliseconds(wait), milliseconds(self.server_wait));
+        self.client.within(limit, || self.acquire(wait))
+    }
+
+    /// The error for a caller who has `waited` for a lost seat, if that is too long without a server.
+    fn outage_after(&self, waited: Duration) -> Option<AgentError> {
+        self.client.read_core(|core, now| {
+            let silence = core.reported_silence(now)?.min(milliseconds(waited));
+            (silence >= milliseconds(self.server_wait)).then(|| core.unreachable(silence))
+        })
     }
 
     fn acquire(&self, wait: Duration) -> Result<(), AgentError> {
@@ -284,22 +355,9 @@ impl Holder {
             if !is_temporary || left().is_zero() {
                 return Err(error);
             }
-            self.client.interrupt.sleep(Duration::from_millis(retry.next(0)).min(left()))?;
+            self.client.sleep_while_patient(Duration::from_millis(retry.next(0)).min(left()))?;
         }
         self.verdict()
-    }
-
-    /// Borrows the licenses that the checkout has just got, because a request to borrow cannot wait in the queue.
-    /// After a denial, the product works on with its lease. Returns what to tell the user.
-    fn borrow_held(&self, days: u64) -> Vec<String> {
-        if self.needs_no_server() {
-            return Vec::new();
-        }
-        if let Some(obstacle) = borrowing::obstacle(&self.client.status(), self.is_job || self.providers().is_some()) {
-            return vec![obstacle];
-        }
-        let result = self.client.call(Call::Borrow { licenses: self.request(), days });
-        borrowing::notices(result, &self.client.status(), &self.licenses)
     }
 
     fn register(&self, waits: bool) -> Result<(), AgentError> {
@@ -307,9 +365,10 @@ impl Holder {
             return Ok(());
         }
         if !self.has_token {
-            let advice = "set LICRAFT_CONNECTION to the connection string that `licraft token create` prints";
+            let advice =
+                "ask your license administrator for one, and enter it in the product or set LICRAFT_CONNECTION";
             let skipped = self.client.connections.all_skipped();
-            return Err(skipped.unwrap_or_else(|| AgentError::invalid("the product is not registered", advice)));
+            return Err(skipped.unwrap_or_else(|| AgentError::no_connection("is set", advice)));
         }
         self.client.plan_request(&self.request(), waits);
         self.client.call(Call::Register { token: String::new(), new_key: false })
@@ -340,8 +399,10 @@ impl Holder {
             return Ok(());
         };
         let line = status.licenses.iter().find(|line| line.tag == missing.tag);
-        let detail =
-            line.map_or("it is not held".into(), |line| format!("its count is {}: {}", line.count, line.status));
+        let state = line.map_or("not held".into(), |line| format!("count {}: {}", line.count, line.status));
+        let advice = self.client.read_core(Core::outage_notice);
+        let advice = advice.as_deref().unwrap_or("Ask your license administrator.");
+        let detail = format!("The license for {} cannot be used ({state}). {advice}", missing.tag);
         Err(self.denial().unwrap_or_else(|| self.denied("not-granted", &missing.tag, &detail)))
     }
 
@@ -396,6 +457,18 @@ impl Holder {
             return Ok(());
         }
         self.client.with_core(|core| core.timeout_ms = core.timeout_ms.min(RELEASE_TIMEOUT));
+        let status = self.client.status();
+        if status.licenses.iter().any(|line| line.count > 0 && line.borrowed_until.is_none()) {
+            return self.give_back();
+        }
+        // Only a response that got lost can have granted a seat, and its lease ends it. That is not worth a wait.
+        self.client.within(TimeLimit::brief, || match self.give_back() {
+            Err(error) if error.is_temporary() => Ok(()),
+            result => result,
+        })
+    }
+
+    fn give_back(&self) -> Result<(), AgentError> {
         if self.is_job {
             return self.client.call(Call::Deregister);
         }
@@ -403,6 +476,6 @@ impl Holder {
         if self.client.is_shared() {
             self.client.call(Call::ReturnSeats)?;
         }
-        self.client.call(Call::Request(self.borrowed()))
+        self.client.call(Call::Request(self.client.borrowed()))
     }
 }

@@ -129,7 +129,7 @@ impl Connections {
             Ok(_) if self.vendor.is_none() => format!("{name} needs a product that sets its vendor root"),
             Ok(_) => format!("{name} is for another vendor"),
         });
-        let what = format!("no connection string is for this product ({})", Vec::from_iter(skipped).join(", "));
+        let what = format!("is for this product ({})", Vec::from_iter(skipped).join(", "));
         let advice = match &self.vendor {
             Some(mark) => format!(
                 "set {VARIABLE} or {VARIABLE}_<NAME> to the string that `licraft token create` prints for an account \
@@ -138,8 +138,8 @@ impl Connections {
             None => format!("set {VARIABLE} to the string that `licraft token create` prints"),
         };
         if self.valid().any(|(_, one)| self.has_own_mark(one) == Some(false)) {
-            return Some(AgentError::Mismatch(format!("{what}; {advice}")));
+            return Some(AgentError::Mismatch(format!("no connection string {what}; {advice}")));
         }
-        Some(AgentError::invalid(what, advice))
+        Some(AgentError::no_connection(&what, &advice))
     }
 }

@@ -58,6 +58,11 @@ impl Head {
         self.headers.iter().find(|(own, _)| own.eq_ignore_ascii_case(name)).map_or("", |(_, value)| value)
     }
 
+    /// The values of a header that can be repeated.
+    pub fn headers<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a str> {
+        self.headers.iter().filter(move |(own, _)| own.eq_ignore_ascii_case(name)).map(|(_, value)| value.as_str())
+    }
+
     pub fn status(&self) -> Result<u16> {
         self.line.split(' ').nth(1).unwrap_or_default().parse().map_err(malformed)
     }

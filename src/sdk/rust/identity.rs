@@ -48,6 +48,20 @@ fn default_label() -> Result<String, AgentError> {
     }
 }
 
+/// Clones of a disk image have the same ID, but different names.
+fn machine(hides_host: bool) -> Option<String> {
+    let id = system::machine_id();
+    // A Mac's ID belongs to its hardware, and its name changes with the network.
+    if cfg!(target_os = "macos") {
+        return Some(id? + "\n");
+    }
+    // Without a secret ID, the name could be guessed from the hash.
+    if id.is_none() && hides_host {
+        return None;
+    }
+    Some(format!("{}\n{}", id.unwrap_or_default(), system::host_name()?))
+}
+
 pub(super) fn add_default_names(setup: &mut Setup) -> Result<(), AgentError> {
     let privacy = Privacy::from_environment()?;
     let name = |is_sent: Option<bool>, is_hidden: bool, find: fn() -> Option<String>| match is_sent {
@@ -59,6 +73,7 @@ pub(super) fn add_default_names(setup: &mut Setup) -> Result<(), AgentError> {
     let sends_login_name = setup.send_login_name.or(setup.ephemeral.then_some(true));
     setup.local.login = name(sends_login_name, privacy.hides_user, system::login_name);
     setup.local.host = name(setup.send_host_name, privacy.hides_host, system::host_name);
+    setup.local.machine = machine(privacy.hides_host || setup.send_host_name == Some(false));
     let has_label = setup.settings.label.as_ref().is_some_and(|label| !label.is_empty());
     let keeps_label = setup.local.keeps_label && !setup.ephemeral;
     if !has_label && !keeps_label {

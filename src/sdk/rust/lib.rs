@@ -13,8 +13,10 @@ mod background;
 pub mod borrowing;
 mod call;
 mod checkout;
+mod default_folder;
 #[doc(hidden)]
 pub mod environment;
+mod fallback;
 mod folder;
 #[doc(hidden)]
 pub mod http;
@@ -29,6 +31,7 @@ mod proxy;
 pub mod root_change;
 mod seat_files;
 mod sharing;
+mod socket;
 mod system;
 mod transport;
 
@@ -41,6 +44,8 @@ pub use checkout::Checkout;
 #[doc(hidden)]
 pub use checkout::TEMPORARY_DENIALS;
 use environment::Connections;
+#[doc(hidden)]
+pub use fallback::{ProxyLookup, set_proxy_lookup};
 use folder::Folder;
 use interrupt::Interrupt;
 use parking_lot::Mutex;
@@ -98,7 +103,8 @@ fn has_all(status: &Status, licenses: &[LicenseCount]) -> bool {
 
 impl Client {
     /// Opens the state in `folder`, or creates it with a new key. The given settings replace the stored ones.
-    /// Clients in one or several processes can share a directory, each with its own requests.
+    /// Clients in one or several processes can share a directory, each with its own requests. An empty path stands for
+    /// the default directory of this product, user and host.
     ///
     /// # Errors
     /// When the state can neither be read nor created, or a setting is wrong.
@@ -130,6 +136,8 @@ impl Client {
     /// # Errors
     /// As [`Client::open`].
     pub fn open_at(folder: &Path, mut setup: Setup, clock: Clock) -> Result<Self, AgentError> {
+        let has_default = folder.as_os_str().is_empty() && !setup.ephemeral;
+        let folder = &if has_default { default_folder::default_folder(&setup)? } else { folder.into() };
         let connections = Connections::for_product(&setup, Some(folder))?;
         let folder = (!setup.ephemeral).then(|| Folder::open(folder)).transpose().map_err(AgentError::State)?;
         if let Some(connection) = connections.own()? {
@@ -215,13 +223,34 @@ impl Client {
         let wait = || {
             let mut last = self.queue(licenses.clone(), left());
             while self.is_waiting() && !(last.is_ok() && gives_up()) {
-                self.interrupt.sleep(self.due_in().min(LONGEST_SLEEP))?;
+                self.sleep_while_patient(self.due_in().min(LONGEST_SLEEP))?;
                 last = self.call(Call::Maintain);
             }
             last
         };
         wait()?;
         if self.has_missed_error(&licenses) { wait() } else { Ok(()) }
+    }
+
+    /// Sleeps, and fails as soon as the time limit gives up on a silent server.
+    fn sleep_while_patient(&self, time: Duration) -> Result<(), AgentError> {
+        let patience = self.read_core(Core::patience_left);
+        self.interrupt.sleep(time.min(Duration::from_millis(patience)))?;
+        self.read_core(Core::timed_out).map_or(Ok(()), Err)
+    }
+
+    /// Runs calls under a time limit for a silent server.
+    fn within<T>(&self, limit: impl FnOnce(Now) -> TimeLimit, calls: impl FnOnce() -> T) -> T {
+        let limit = self.read_core(|_, now| limit(now));
+        self.with_core(|core| core.set_time_limit(Some(limit)));
+        let result = calls();
+        self.with_core(|core| core.set_time_limit(None));
+        result
+    }
+
+    fn read_core<T>(&self, read: impl FnOnce(&Core, Now) -> T) -> T {
+        let Inner { core, clock, .. } = &*self.inner.lock();
+        read(core, clock())
     }
 
     /// Whether a wait has ended with a permanent error that went to another thread or process. A repeat gets it, too.

@@ -10,6 +10,9 @@ pub(super) const SILENCE: Duration = Duration::from_secs(2);
 /// The timeout for the first connection to one of several addresses, beside two round trips. A server that is farther
 /// away gets [`SILENCE`] in the next pass.
 const FIRST_TRY: Duration = Duration::from_millis(400);
+/// A company's firewall drops packets silently. After this time, its proxy can still respond before the user is told of
+/// an outage.
+const BEFORE_PROXY: Duration = Duration::from_millis(900);
 /// How often the agent tries to reach a host that has just fallen silent, beside two round trips. TCP alone would try
 /// once a second, and miss the moment at which another node takes the address.
 const RECONNECT_EVERY: Duration = Duration::from_millis(50);
@@ -39,6 +42,8 @@ pub(super) struct Experience {
     last: Option<(String, Duration)>,
     /// Since when each URL has been silent in the present outage.
     silent: BTreeMap<String, Instant>,
+    /// A direct connection has succeeded.
+    has_connected: bool,
 }
 
 impl Experience {
@@ -49,10 +54,24 @@ impl Experience {
 
     pub fn note_connection(&mut self, url: &str) {
         self.silent.remove(url);
+        self.has_connected = true;
     }
 
     pub fn note_silence(&mut self, url: &str) {
         self.silent.entry(url.to_owned()).or_insert_with(Instant::now);
+    }
+
+    /// Whether the direct way is still more promising than a proxy, after it has failed for `url`: another node may
+    /// respond, or take over any moment.
+    pub fn expects_direct_way(&self, url: &str, all: &[String]) -> bool {
+        let Some(since) = self.silent.get(url) else { return false };
+        self.has_connected && since.elapsed() < TAKEOVER || all.iter().any(|other| !self.silent.contains_key(other))
+    }
+
+    /// Shortens the very first attempt at a server that a proxy may reach instead.
+    pub fn before_proxy(&self, url: &str, usual: Patience) -> Patience {
+        let is_first = !self.has_connected && !self.silent.contains_key(url);
+        if is_first { Patience::once(usual.total.min(BEFORE_PROXY)) } else { usual }
     }
 
     /// The limits for `url`, which is one of `all`.

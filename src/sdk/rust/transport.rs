@@ -1,26 +1,19 @@
-//! Sends requests over HTTPS, through a proxy if one is set. It blocks, and has no thread of its own.
+//! Sends requests over HTTPS, directly or through a proxy. It blocks, and has no thread of its own.
 
 use crate::authority::{Verifier, provider};
+use crate::fallback::{self, Fallback};
 use crate::http::Head;
 use crate::patience::{Experience, Patience, SILENCE};
-use crate::proxy::Proxy;
+use crate::proxy::{Proxy, open_tunnel};
+use crate::socket::{Socket, resolve};
 use agent::message::{JOSE_JSON, PATHS};
 use agent::{AgentError, Core, Event, Failure, Request};
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
-use rustls::CertificateError::{ExpiredContext, NotValidYetContext, UnknownIssuer};
+use rustls::CertificateError::{ExpiredContext, NotValidForName, NotValidForNameContext, NotValidYetContext};
 use rustls::{ClientConfig, ClientConnection, StreamOwned};
-use std::io::{self, BufReader, ErrorKind, Read, Write};
-use std::net::{TcpStream, ToSocketAddrs};
+use std::io::{self, BufReader, ErrorKind, Write};
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-
-/// The timeout for the response to CONNECT, before which the proxy looks up the server and connects to it.
-const TUNNEL_SILENCE: Duration = Duration::from_secs(4);
-/// How long a host may take to acknowledge a request on a kept connection, beside three round trips. It covers a
-/// delayed acknowledgement, and one lost packet.
-#[cfg(target_os = "linux")]
-const ACKNOWLEDGEMENT: Duration = Duration::from_millis(300);
 
 type Connection = BufReader<StreamOwned<ClientConnection, Socket>>;
 
@@ -33,6 +26,36 @@ pub(super) struct Transport {
     /// All URLs of the server.
     urls: Vec<String>,
     experience: Experience,
+    /// A URL that the direct way does not reach, and the company's proxy that has led there.
+    fallback: Option<(String, Address)>,
+    has_reached_server: bool,
+    is_job: bool,
+    /// See [`resolve`].
+    pub may_start_threads: bool,
+}
+
+/// Why an attempt has got no response.
+struct Setback {
+    failure: Failure,
+    why: String,
+}
+
+impl From<io::Error> for Setback {
+    fn from(error: io::Error) -> Self {
+        let (failure, why) = match error.kind() {
+            ErrorKind::Unsupported => (Failure::Mismatch, error.to_string()),
+            ErrorKind::WouldBlock | ErrorKind::TimedOut => (Failure::Network, "no answer in time".into()),
+            ErrorKind::UnexpectedEof => (Failure::Network, "the connection was closed".into()),
+            _ => (Failure::Network, error.to_string()),
+        };
+        Self { failure, why }
+    }
+}
+
+impl Setback {
+    fn through(self, proxy: &Address) -> Self {
+        Self { why: format!("through the proxy {}: {}", proxy.host_and_port, self.why), ..self }
+    }
 }
 
 /// A connection between two requests.
@@ -43,11 +66,12 @@ struct Kept {
     is_provisional: bool,
 }
 
+#[derive(Clone)]
 pub(super) struct Address {
-    host: String,
-    host_and_port: String,
+    pub host: String,
+    pub host_and_port: String,
     path: String,
-    login: Option<Vec<u8>>,
+    pub login: Option<Vec<u8>>,
 }
 
 impl Address {
@@ -82,54 +106,61 @@ impl Transport {
             kept: None,
             urls: core.urls(),
             experience: Experience::default(),
+            fallback: None,
+            has_reached_server: false,
+            is_job: core.is_job(),
+            may_start_threads: false,
         })
     }
 
     /// Takes settings that another process has stored, and the CAs and URLs that the agent has learned.
     pub(super) fn update(&mut self, core: &Core) -> Result<(), AgentError> {
         let (_, ca, proxy) = core.transport();
-        self.urls = core.urls();
         if proxy != self.settings.1.as_deref() {
-            *self = Self::new(core)?;
+            *self = Self { may_start_threads: self.may_start_threads, ..Self::new(core)? };
         } else if ca != self.settings.0 {
             // A job learns a new CA with the time, and should not need a second handshake for that.
             self.verifier = Verifier::new(ca)?;
             self.settings.0 = ca.into();
             self.kept.iter_mut().for_each(|kept| kept.is_provisional = true);
         }
+        self.urls = core.urls();
+        self.has_reached_server = core.has_reached_server();
         Ok(())
     }
 
     pub(super) fn send(&mut self, request: &Request) -> Event {
-        self.post(request).unwrap_or_else(|error| {
-            let (failure, why) = match (error.get_ref().and_then(|inner| inner.downcast_ref()), error.kind()) {
-                (Some(rustls::Error::InvalidCertificate(problem)), _) => match problem {
-                    ExpiredContext { .. } | NotValidYetContext { .. } => (Failure::Dates, problem.to_string()),
-                    UnknownIssuer => (Failure::Mismatch, "its certificate was not issued by the CA in `ca`".into()),
-                    _ => (Failure::Mismatch, error.to_string()),
-                },
-                (_, ErrorKind::Unsupported) => (Failure::Mismatch, error.to_string()),
-                (_, ErrorKind::WouldBlock | ErrorKind::TimedOut) => (Failure::Network, "no answer in time".into()),
-                (_, ErrorKind::UnexpectedEof) => (Failure::Network, "the connection was closed".into()),
-                _ => (Failure::Network, error.to_string()),
-            };
-            let proxy = Address::of_server(&request.url).ok().and_then(|server| self.proxy_for(&server));
-            let through = proxy.map(|proxy| format!("through the proxy {}: ", proxy.host_and_port));
-            Event::Failed(failure, through.unwrap_or_default() + &why)
-        })
+        self.exchange(request).unwrap_or_else(|Setback { failure, why }| Event::Failed(failure, why))
     }
 
     fn proxy_for(&self, server: &Address) -> Option<&Address> {
         self.proxy.as_ref()?.for_host(&server.host)
     }
 
-    fn post(&mut self, request: &Request) -> io::Result<Event> {
+    fn exchange(&mut self, request: &Request) -> Result<Event, Setback> {
         let deadline = Instant::now() + Duration::from_millis(request.timeout_ms);
         let server = Address::of_server(&request.url).map_err(mismatch)?;
-        let (mut connection, is_kept) = match self.kept.take() {
+        let (connection, is_kept) = match self.kept.take() {
             Some(kept) if self.can_reuse(&kept, &server, request)? => (kept.connection, true),
             _ => (self.connect(&server, request, deadline)?, false),
         };
+        self.post(connection, is_kept, &server, request, deadline).map_err(|error| {
+            let setback = Setback::from(error);
+            match self.proxy_for(&server).or(self.fallback.as_ref().map(|(_, proxy)| proxy)) {
+                Some(proxy) => setback.through(proxy),
+                None => setback,
+            }
+        })
+    }
+
+    fn post(
+        &mut self,
+        mut connection: Connection,
+        is_kept: bool,
+        server: &Address,
+        request: &Request,
+        deadline: Instant,
+    ) -> io::Result<Event> {
         let (Address { path, host_and_port: host, .. }, length) = (server, request.body.len());
         let head = format!(
             "POST {path} HTTP/1.1\r\nHost: {host}\r\nContent-Type: {JOSE_JSON}\r\nContent-Length: {length}\r\n\r\n"
@@ -169,160 +200,144 @@ impl Transport {
         Ok(self.verifier_for(request)?.verify_chain(certificate, chain, &name, &[]).is_ok())
     }
 
-    fn open_socket(&mut self, server: &Address, url: &str, deadline: Instant) -> io::Result<Socket> {
-        if let Some(proxy) = self.proxy_for(server) {
-            return Socket::connect(&proxy.host_and_port, deadline, Patience::FULL);
-        }
-        let socket = Socket::connect(&server.host_and_port, deadline, self.experience.patience(url, &self.urls));
-        match &socket {
-            Ok(_) => self.experience.note_connection(url),
-            Err(_) => self.experience.note_silence(url),
-        }
-        socket
-    }
-
     fn verifier_for(&self, request: &Request) -> io::Result<Verifier> {
         let verifier =
             self.verifier.clone().ok_or_else(|| mismatch("the authority of its TLS certificate (`ca`) is missing"))?;
         Ok(Verifier { now: request.time, or_later: request.or_later, ..verifier })
     }
 
-    fn connect(&mut self, server: &Address, request: &Request, deadline: Instant) -> io::Result<Connection> {
+    /// Chooses the way to the server: the configured proxy, the direct way, or else the company's proxy.
+    fn connect(&mut self, server: &Address, request: &Request, deadline: Instant) -> Result<Connection, Setback> {
+        if let Some(proxy) = self.proxy_for(server) {
+            return self.connect_through(proxy, server, request, deadline);
+        }
+        // After a failure there, the laptop may have left the office, so the direct way comes first again.
+        if let Some((url, proxy)) = self.fallback.take()
+            && url == request.url
+            && let Ok(connection) = self.connect_through(&proxy, server, request, deadline)
+        {
+            self.fallback = Some((url, proxy));
+            return Ok(connection);
+        }
+        let addresses = resolve(&server.host_and_port, deadline, self.may_start_threads);
+        let is_public = fallback::is_public(&server.host, addresses.as_deref().unwrap_or_default());
+        let patience = self.experience.patience(&request.url, &self.urls);
+        let patience = if is_public { self.experience.before_proxy(&request.url, patience) } else { patience };
+        let direct = match self.connect_directly(addresses, patience, server, request, deadline) {
+            Err(setback) if setback.failure != Failure::Dates => setback,
+            result => return result,
+        };
+        // An operator who has set `LICRAFT_PROXY` has exempted this host on purpose.
+        if self.proxy.is_some() || self.experience.expects_direct_way(&request.url, &self.urls) {
+            return Err(direct);
+        }
+        let proxy = match Fallback::find(&server.host, &request.url, is_public) {
+            Fallback::None => return Err(direct),
+            Fallback::Unusable(why) => return Err(Setback { why: format!("{}; {why}", direct.why), ..direct }),
+            Fallback::Proxy(proxy) => proxy,
+        };
+        match self.connect_through(&proxy, server, request, deadline) {
+            Ok(connection) => {
+                self.fallback = Some((request.url.clone(), proxy));
+                Ok(connection)
+            }
+            Err(Setback { failure, why }) => {
+                // The server may only be restarting. Nobody has chosen this proxy, so it must not end a wait for that.
+                let waits = failure == Failure::Mismatch && (self.has_reached_server || self.is_job);
+                let failure = if waits || failure == Failure::Network { direct.failure } else { failure };
+                Err(Setback { failure, why: format!("{}, and {why}", direct.why) })
+            }
+        }
+    }
+
+    fn connect_directly(
+        &mut self,
+        addresses: io::Result<Vec<SocketAddr>>,
+        patience: Patience,
+        server: &Address,
+        request: &Request,
+        deadline: Instant,
+    ) -> Result<Connection, Setback> {
+        let begun = Instant::now();
+        let socket = addresses.and_then(|addresses| Socket::connect(&addresses, deadline, patience));
+        match &socket {
+            Ok(_) => self.experience.note_connection(&request.url),
+            Err(_) => self.experience.note_silence(&request.url),
+        }
+        self.shake_hands(socket?, begun, server, request)
+    }
+
+    fn connect_through(
+        &self,
+        proxy: &Address,
+        server: &Address,
+        request: &Request,
+        deadline: Instant,
+    ) -> Result<Connection, Setback> {
+        let begun = Instant::now();
+        let connect = || {
+            let addresses = resolve(&proxy.host_and_port, deadline, self.may_start_threads)?;
+            let mut socket = Socket::connect(&addresses, deadline, Patience::FULL)?;
+            open_tunnel(&mut socket, proxy, server)?;
+            self.shake_hands(socket, begun, server, request)
+        };
+        connect().map_err(|setback| setback.through(proxy))
+    }
+
+    /// Starts TLS on a socket that took the time since `begun` to connect.
+    fn shake_hands(
+        &self,
+        mut socket: Socket,
+        begun: Instant,
+        server: &Address,
+        request: &Request,
+    ) -> Result<Connection, Setback> {
+        let verifier = Arc::new(self.verifier_for(request)?);
         // A new configuration resumes no session, so each connection is checked at its own time.
         let config = ClientConfig::builder_with_provider(provider())
             .with_safe_default_protocol_versions()
             .map_err(mismatch)?
             .dangerous()
-            .with_custom_certificate_verifier(Arc::new(self.verifier_for(request)?))
+            .with_custom_certificate_verifier(verifier.clone())
             .with_no_client_auth();
         let mut tls = ClientConnection::new(config.into(), server.host.clone().try_into().map_err(mismatch)?)
             .map_err(mismatch)?;
-        let begun = Instant::now();
-        let mut socket = self.open_socket(server, &request.url, deadline)?;
-        if let Some(proxy) = self.proxy_for(server) {
-            socket.silence = TUNNEL_SILENCE;
-            let login =
-                proxy.login.as_ref().map(|login| format!("Proxy-Authorization: Basic {}\r\n", STANDARD.encode(login)));
-            let (host, login) = (&server.host_and_port, login.unwrap_or_default());
-            socket.write_all(format!("CONNECT {host} HTTP/1.1\r\nHost: {host}\r\n{login}\r\n").as_bytes())?;
-            match Head::read(&mut BufReader::new(&mut socket))?.status()? {
-                200..300 => {}
-                407 if proxy.login.is_some() => return Err(mismatch("it rejects the name or the password")),
-                407 => return Err(mismatch("it needs a name and a password: http://NAME:PASSWORD@HOST:PORT")),
-                status => {
-                    return Err(io::Error::other(format!(
-                        "it did not open a connection (HTTP {status}); allow CONNECT to {host}"
-                    )));
-                }
-            }
-        }
         let connected = Instant::now();
         socket.silence = SILENCE;
-        tls.complete_io(&mut socket)?;
+        tls.complete_io(&mut socket).map_err(|error| self.explain(error, &verifier, server))?;
         // The server holds a waiter's renewal for a second, and the round trip comes on top. Each of the two steps takes at
         // least one round trip. The faster one counts, so that a lost packet does not delay the next failover.
         socket.round_trip = connected.duration_since(begun).min(connected.elapsed());
         socket.silence = SILENCE + socket.round_trip.min(SILENCE);
         Ok(BufReader::new(StreamOwned::new(tls, socket)))
     }
+
+    /// Words the failure of a handshake.
+    fn explain(&self, error: io::Error, verifier: &Verifier, server: &Address) -> Setback {
+        let Some(rustls::Error::InvalidCertificate(problem)) = error.get_ref().and_then(|inner| inner.downcast_ref())
+        else {
+            return error.into();
+        };
+        let (failure, why) = match problem {
+            ExpiredContext { .. } | NotValidYetContext { .. } => (Failure::Dates, problem.to_string()),
+            NotValidForName | NotValidForNameContext { .. } => (Failure::Mismatch, error.to_string()),
+            _ => {
+                let why = format!(
+                    "its certificate was issued by \"{}\", and not by the CA in the connection string. Log in if this \
+                     network has a portal. If it inspects TLS, ask the network team to exempt {}. If the server was \
+                     replaced, ask for its connection string",
+                    verifier.seen_issuer.get().map_or("", String::as_str),
+                    server.host
+                );
+                // The settings have worked before, so a hotel's portal is more likely, and that passes.
+                (if self.has_reached_server { Failure::Network } else { Failure::Mismatch }, why)
+            }
+        };
+        Setback { failure, why }
+    }
 }
 
 /// An error for which waiting does not help.
-fn mismatch(why: impl ToString) -> io::Error {
+pub(super) fn mismatch(why: impl ToString) -> io::Error {
     io::Error::new(ErrorKind::Unsupported, why.to_string())
-}
-
-/// A TCP connection with a deadline. It has no vectored writes, which would raise SIGPIPE in a C program.
-struct Socket {
-    stream: TcpStream,
-    deadline: Instant,
-    /// The timeout for each read and write.
-    silence: Duration,
-    round_trip: Duration,
-}
-
-fn timeout(deadline: Instant, silence: Duration) -> io::Result<Duration> {
-    let left = deadline.saturating_duration_since(Instant::now());
-    if left.is_zero() { Err(ErrorKind::TimedOut.into()) } else { Ok(left.min(silence)) }
-}
-
-impl Socket {
-    fn connect(host_and_port: &str, deadline: Instant, patience: Patience) -> io::Result<Self> {
-        let connect = |address| {
-            let end = deadline.min(Instant::now() + patience.total);
-            let is_takeover = patience.each < patience.total;
-            loop {
-                match TcpStream::connect_timeout(&address, timeout(end, patience.each)?) {
-                    Err(error) if error.kind() == ErrorKind::TimedOut => {}
-                    // After three seconds, the kernel or a router reports that no host has the address yet.
-                    Err(error) if error.kind() == ErrorKind::HostUnreachable && is_takeover => {
-                        std::thread::sleep(patience.each);
-                    }
-                    result => return result,
-                }
-            }
-        };
-        let mut stream = Err(io::Error::other("the name has no address"));
-        for address in host_and_port.to_socket_addrs()? {
-            stream = stream.or_else(|_| connect(address));
-        }
-        let stream = stream?;
-        stream.set_nodelay(true)?;
-        Ok(Self { stream, deadline, silence: SILENCE, round_trip: Duration::ZERO })
-    }
-
-    /// Waits briefly for a response, and returns whether the host has not even acknowledged the request. A busy server
-    /// does that at once, so the wait for its response is not cut short.
-    #[cfg(target_os = "linux")]
-    fn is_host_silent(&self) -> io::Result<bool> {
-        self.stream.set_read_timeout(Some(timeout(self.deadline, ACKNOWLEDGEMENT + 3 * self.round_trip)?))?;
-        match self.stream.peek(&mut [0]) {
-            Err(error) if error.kind() == ErrorKind::WouldBlock => Ok(has_unacknowledged_bytes(&self.stream)),
-            Err(error) if error.kind() != ErrorKind::Interrupted => Err(error),
-            _ => Ok(false),
-        }
-    }
-
-    /// Other systems do not show the acknowledgements, so the usual timeout applies.
-    #[cfg(not(target_os = "linux"))]
-    #[allow(clippy::unused_self, clippy::unnecessary_wraps, reason = "the signature is that for Linux")]
-    const fn is_host_silent(&self) -> io::Result<bool> {
-        Ok(false)
-    }
-
-    /// False if the server has closed the connection in the meantime.
-    fn is_idle(&self) -> io::Result<bool> {
-        self.stream.set_nonblocking(true)?;
-        let idle = self.stream.peek(&mut [0]).is_err_and(|error| error.kind() == ErrorKind::WouldBlock);
-        self.stream.set_nonblocking(false).map(|()| idle)
-    }
-}
-
-/// False in a sandbox that does not tell.
-#[cfg(target_os = "linux")]
-#[allow(unsafe_code, reason = "rustix has no SIOCOUTQ")]
-fn has_unacknowledged_bytes(stream: &TcpStream) -> bool {
-    use std::os::fd::AsRawFd;
-    let mut bytes: libc::c_int = 0;
-    // SAFETY: for a socket, this request is SIOCOUTQ, which writes one `int`.
-    let code = unsafe { libc::ioctl(stream.as_raw_fd(), libc::TIOCOUTQ, &raw mut bytes) };
-    code == 0 && bytes > 0
-}
-
-impl Read for Socket {
-    fn read(&mut self, bytes: &mut [u8]) -> io::Result<usize> {
-        self.stream.set_read_timeout(Some(timeout(self.deadline, self.silence)?))?;
-        self.stream.read(bytes)
-    }
-}
-
-impl Write for Socket {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.stream.set_write_timeout(Some(timeout(self.deadline, self.silence)?))?;
-        self.stream.write(bytes)
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        Ok(())
-    }
 }

@@ -45,6 +45,9 @@ pub(super) struct Connection {
     /// The product has the name of this machine because it was given no other.
     #[arg(skip)]
     pub host_is_default: bool,
+    /// The same for its serial number.
+    #[arg(skip)]
+    pub sn_is_default: bool,
     /// Version of the product's software, after an update. Saved for later calls.
     #[arg(long, value_name = "VERSION", help_heading = "Advanced")]
     pub software_version: Option<String>,
@@ -157,6 +160,7 @@ pub(super) fn setup(connection: &Connection, product: Option<Product>) -> Result
     setup.send_host_name = connection.privacy.map(|privacy| !privacy.hides_host);
     setup.local.keeps_label = !connection.reads_label_variable;
     setup.local.host_is_default = connection.host_is_default;
+    setup.local.sn_is_default = connection.sn_is_default;
     setup.software_version.clone_from(&connection.software_version);
     setup.release_date.clone_from(&connection.release_date);
     Ok(setup)

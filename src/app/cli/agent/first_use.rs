@@ -39,6 +39,7 @@ impl FirstUse {
         let mut setup = setup(connection, product)?;
         setup.connection = Some(self.0.clone());
         setup.local.host_is_default = is_new;
+        setup.local.sn_is_default = is_new;
         open_setup(connection, setup)
     }
 

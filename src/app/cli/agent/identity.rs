@@ -34,6 +34,7 @@ impl Identity {
     pub fn product(self, connection: &mut Connection, devices: Vec<DeviceMember>) -> Product {
         let Self { pid, sn, product_type, host_name } = self;
         connection.host_is_default = host_name.is_none();
+        connection.sn_is_default = sn.is_none();
         Product {
             pid,
             sn: sn.or_else(|| serial_number("")).unwrap_or_default(),

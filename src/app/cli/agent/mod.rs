@@ -225,6 +225,11 @@ async fn dispatch(command: Command, format: Format) -> Result<ExitCode, CliError
                 None => open(&args.connection, None)?,
             };
             match borrow_days {
+                // Unlike `--borrow 0`, which returns only the licenses that are not named.
+                Some(0) if args.borrow.is_none() && to_file.is_none() => {
+                    agent.end_borrowing(args.licenses.clone()).await?;
+                    agent.request(args.licenses).await?;
+                }
                 Some(days) => agent.borrow(args.licenses, days).await?,
                 None => agent.request(args.licenses).await?,
             }

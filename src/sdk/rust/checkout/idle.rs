@@ -64,7 +64,7 @@ impl Holder {
     /// such a product may have a freed seat again, and the server denies that seat until it has been released.
     pub(super) fn acquire_for_work(&self) -> Result<(), AgentError> {
         let begun = Instant::now();
-        let result = self.acquire(self.wait);
+        let result = self.acquire_in_time(self.wait);
         if !result.as_ref().is_err_and(is_freed) {
             return result;
         }
@@ -76,7 +76,7 @@ impl Holder {
         while self.denial().as_ref().is_some_and(is_freed) && released.elapsed() < OTHERS_GIVE_UP_WITHIN {
             self.client.interrupt.sleep(POLL)?;
         }
-        self.acquire(self.wait.saturating_sub(begun.elapsed()))
+        self.acquire_in_time(self.wait.saturating_sub(begun.elapsed()))
     }
 
     /// Starts the request if it is needed, or returns its failure.

@@ -20,20 +20,23 @@ fn main() -> Result<()> {
     let client = Client::open_at(folder.as_ref(), setup.clone(), Box::new(clock))?;
     let mut checkout = None;
     let mut error_cause = None;
+    let mut needs_connection = false;
     for line in std::io::stdin().lines() {
         let line = line?;
         let words: Vec<_> = line.split_whitespace().collect();
         let result = match words[..] {
-            ["checkout" | "held" | "ensure" | "idle" | "reclaimed" | "checkin", ..] => {
+            ["checkout" | "checkout-borrow" | "notices" | "held" | "ensure" | "idle" | "reclaimed" | "checkin", ..] => {
                 scoped(&mut checkout, &setup, &words)
             }
             ["error-cause"] => Ok(cause_name(error_cause)),
+            ["needs-connection"] => Ok(needs_connection.to_string()),
             _ => command(&client, &words),
         };
         match result {
             Ok(value) => println!("ok {value}"),
             Err(error) => {
                 error_cause = error.downcast_ref().and_then(AgentError::denial_cause);
+                needs_connection = error.downcast_ref().is_some_and(AgentError::needs_connection);
                 println!("error {} {error}", error.downcast_ref().map_or("other", AgentError::code));
             }
         }
@@ -54,6 +57,8 @@ fn scoped(checkout: &mut Option<Checkout>, setup: &Setup, words: &[&str]) -> Res
         }
         ["held"] => return Ok(checkout.as_ref().is_some_and(Checkout::is_held).to_string()),
         ["ensure"] => checkout.as_ref().ok_or("no checkout")?.ensure()?,
+        ["checkout-borrow", days] => checkout.as_ref().ok_or("no checkout")?.borrow(days.parse()?)?,
+        ["notices"] => return Ok(checkout.as_ref().ok_or("no checkout")?.notices().join(" ")),
         ["idle"] => checkout.as_ref().ok_or("no checkout")?.idle(),
         ["reclaimed"] => {
             let denials = checkout.as_ref().ok_or("no checkout")?.status().refused;
@@ -72,6 +77,7 @@ fn command(client: &Client, words: &[&str]) -> Result<String> {
             let join = if *verb == "wait" { Client::wait } else { Client::queue };
             join(client, counts(rest)?, std::time::Duration::from_millis(ms.parse()?)).map(|()| String::new())?
         }
+        ["outage"] => client.status().outage.unwrap_or_default(),
         ["state"] => client.status().state.into(),
         ["reads-only"] => client.status().reads_only.to_string(),
         ["storage-failure"] => client.status().storage_failure.unwrap_or_default(),

@@ -11,7 +11,7 @@ use unix as native;
 use windows as native;
 
 pub(super) use native::{
-    boot, has_killed_threads, keep_library_loaded, open_private, read, remove, replace, tell, uptime,
+    boot, has_killed_threads, keep_library_loaded, open_private, read, remove, replace, state_home, uptime,
 };
 #[cfg(windows)]
 pub use windows::ansi_path;
@@ -26,6 +26,17 @@ pub(super) enum Existing {
 /// Whether the server takes it.
 fn is_name(name: &str) -> bool {
     (1..=agent::message::MAX_TEXT).contains(&name.len()) && !name.contains(char::is_control)
+}
+
+/// The ID that the system got at its installation, in hexadecimal digits. A container may have none.
+pub(super) fn machine_id() -> Option<String> {
+    let id = native::machine_id()?.trim().replace('-', "");
+    (!id.is_empty() && id.bytes().all(|digit| digit.is_ascii_hexdigit())).then_some(id)
+}
+
+/// A directory that this variable names. A relative one would depend on where the product is started.
+fn directory_in(variable: &str) -> Option<std::path::PathBuf> {
+    std::env::var_os(variable).map(std::path::PathBuf::from).filter(|path| path.is_absolute())
 }
 
 pub(super) fn host_name() -> Option<String> {

@@ -3,9 +3,9 @@
 use super::Existing;
 use rustix::time::{ClockId, clock_gettime};
 use std::fs::{self, File};
-use std::io::{self, Write};
+use std::io;
 use std::os::unix::fs::OpenOptionsExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 pub(crate) use std::fs::read;
@@ -74,8 +74,28 @@ pub(crate) const fn has_killed_threads() -> bool {
     false
 }
 
-pub(crate) fn tell(notice: &str) -> io::Result<()> {
-    writeln!(io::stderr(), "licraft: {notice}")
+/// Where programs keep a user's state.
+pub(crate) fn state_home() -> Option<PathBuf> {
+    let home = || std::env::home_dir().filter(|home| home.is_absolute());
+    if cfg!(target_os = "macos") {
+        return Some(home()?.join("Library/Application Support"));
+    }
+    super::directory_in("XDG_STATE_HOME").or_else(|| Some(home()?.join(".local/state")))
+}
+
+#[cfg(not(target_os = "macos"))]
+pub(super) fn machine_id() -> Option<String> {
+    ["/etc/machine-id", "/var/lib/dbus/machine-id"].into_iter().find_map(|path| fs::read_to_string(path).ok())
+}
+
+#[cfg(target_os = "macos")]
+#[allow(unsafe_code, reason = "rustix has no gethostuuid")]
+pub(super) fn machine_id() -> Option<String> {
+    let mut uuid = [0_u8; 16];
+    let wait = libc::timespec { tv_sec: 1, tv_nsec: 0 };
+    // SAFETY: the call writes 16 bytes.
+    let code = unsafe { libc::gethostuuid(uuid.as_mut_ptr(), &raw const wait) };
+    (code == 0).then(|| format!("{:032x}", u128::from_be_bytes(uuid)))
 }
 
 /// The name that `id -un` prints.

@@ -11,6 +11,10 @@ impl Args {
     /// Takes the seats, and then borrows them if the user has asked for that. After a denial, the lease goes on.
     pub(super) async fn take_and_borrow(&self, agent: &Agent, limit: Option<Duration>) -> Result<(), NoSeats> {
         let days = days_from_environment()?;
+        if days == Some(0) {
+            agent.end_borrowing(self.wanted(agent.status())).await?.into_iter().for_each(say);
+            return self.take_at_start(agent, limit).await;
+        }
         // Borrowed licenses must work offline.
         if self.has_borrowed(&agent.status()) {
             return Ok(());

@@ -12,7 +12,7 @@ use std::ptr::null_mut;
 use std::time::{Duration, Instant};
 use windows_sys::Win32::Foundation::{
     ERROR_ACCESS_DENIED, ERROR_DELETE_PENDING, ERROR_LOCK_VIOLATION, ERROR_SHARING_VIOLATION, ERROR_USER_MAPPED_FILE,
-    GENERIC_WRITE, INVALID_HANDLE_VALUE, LocalFree,
+    GENERIC_READ, GENERIC_WRITE, INVALID_HANDLE_VALUE, LocalFree,
 };
 use windows_sys::Win32::Security::Authorization::{
     ConvertSidToStringSidA, ConvertStringSecurityDescriptorToSecurityDescriptorA, SDDL_REVISION_1,
@@ -64,6 +64,8 @@ pub(crate) fn open_private(path: &Path, existing: Existing) -> io::Result<File> 
     // A deleted file denies access to its name until the last program has closed it.
     let (how, denial_wait) =
         if existing == Existing::Refuse { (CREATE_NEW, LONG_WAIT) } else { (OPEN_ALWAYS, SHORT_WAIT) };
+    // On a network path, a file that is open only for writing cannot be cached, and can even be denied.
+    let access = GENERIC_READ | GENERIC_WRITE;
     let share = FILE_SHARE_READ | FILE_SHARE_WRITE;
     // SAFETY: both texts end with a zero, the descriptor is freed after its last use, and nobody else has the handle.
     unsafe {
@@ -76,7 +78,7 @@ pub(crate) fn open_private(path: &Path, existing: Existing) -> io::Result<File> 
         ))?;
         let file = patiently(denial_wait, || {
             let flags = FILE_ATTRIBUTE_NORMAL;
-            let handle = CreateFileW(name.as_ptr(), GENERIC_WRITE, share, &raw const security, how, flags, null_mut());
+            let handle = CreateFileW(name.as_ptr(), access, share, &raw const security, how, flags, null_mut());
             checked((handle != INVALID_HANDLE_VALUE).into()).map(|()| File::from_raw_handle(handle))
         });
         LocalFree(security.lpSecurityDescriptor);

@@ -1,17 +1,12 @@
-//! The application that has loaded the library: its loader, its console and its code page.
+//! The application that has loaded the library: its loader and its code page.
 
 use super::checked;
 use std::ffi::{CStr, OsString};
-use std::io::{self, Write};
+use std::io;
 use std::os::windows::ffi::OsStringExt;
-use std::os::windows::io::AsRawHandle;
 use std::path::PathBuf;
-use std::ptr::{null, null_mut};
+use std::ptr::null_mut;
 use windows_sys::Win32::Globalization::{CP_ACP, MB_ERR_INVALID_CHARS, MultiByteToWideChar};
-use windows_sys::Win32::Storage::FileSystem::{FILE_TYPE_UNKNOWN, GetFileType};
-use windows_sys::Win32::System::EventLog::{
-    DeregisterEventSource, EVENTLOG_WARNING_TYPE, RegisterEventSourceW, ReportEventW,
-};
 use windows_sys::Win32::System::LibraryLoader::{
     GET_MODULE_HANDLE_EX_FLAG_FROM_ADDRESS, GET_MODULE_HANDLE_EX_FLAG_PIN, GetModuleHandleExW,
 };
@@ -34,24 +29,6 @@ pub(crate) fn keep_library_loaded() -> io::Result<()> {
 /// An exiting process kills its other threads, whatever locks they hold, and only then destroys the objects of its DLLs.
 pub(crate) fn has_killed_threads() -> bool {
     RtlDllShutdownInProgress() != 0
-}
-
-/// Writes to standard error. A windowed program or a service has none, so the Application event log gets the notice.
-pub(crate) fn tell(notice: &str) -> io::Result<()> {
-    // SAFETY: the call accepts any handle, also a null or a closed one.
-    if unsafe { GetFileType(io::stderr().as_raw_handle()) } != FILE_TYPE_UNKNOWN {
-        return writeln!(io::stderr(), "licraft: {notice}");
-    }
-    let text: Vec<u16> = notice.encode_utf16().chain([0]).collect();
-    let texts = [text.as_ptr()];
-    // SAFETY: both texts end with a zero, and the handle is closed after its last use.
-    unsafe {
-        let log = RegisterEventSourceW(null(), windows_sys::w!("licraft"));
-        checked((!log.is_null()).into())?;
-        let reported =
-            checked(ReportEventW(log, EVENTLOG_WARNING_TYPE, 0, 0, null_mut(), 1, 0, texts.as_ptr(), null()));
-        reported.and(checked(DeregisterEventSource(log)))
-    }
 }
 
 /// Decodes a path that `argv` or `getenv` has given to a C program. `None` if it is not in the ANSI code page.

@@ -7,8 +7,8 @@ mod names;
 
 pub(crate) use files::{open_private, read, remove, replace};
 pub use host::ansi_path;
-pub(crate) use host::{has_killed_threads, keep_library_loaded, tell};
-pub(super) use names::{account_name, host_name};
+pub(crate) use host::{has_killed_threads, keep_library_loaded};
+pub(super) use names::{account_name, host_name, machine_id};
 
 use std::io;
 use std::ptr::null_mut;
@@ -44,6 +44,11 @@ pub(crate) fn boot() -> Option<u64> {
     };
     let [boot, _now, _zone_bias, _zone, moved, _slept] = times;
     (status == 0).then(|| boot.wrapping_sub(moved) / STEPS_PER_MS)
+}
+
+/// Where programs keep a user's state. A roaming profile does not copy it to other machines.
+pub(crate) fn state_home() -> Option<std::path::PathBuf> {
+    super::directory_in("LOCALAPPDATA")
 }
 
 fn checked(result: i32) -> io::Result<()> {

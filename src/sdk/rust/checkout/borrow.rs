@@ -1,0 +1,70 @@
+//! Borrows the licenses of a checkout, and returns them.
+
+use super::{Checkout, Holder};
+use crate::borrowing::{self, MAX_DAYS};
+use agent::{AgentError, Call};
+
+impl Checkout {
+    /// Borrows the licenses for use without a network. The vendor or the administrator can allow fewer `days`; the
+    /// status has the date. With 0, it returns all borrowed licenses, and the product goes on with a lease.
+    ///
+    /// # Errors
+    /// When borrowing is denied, or no server responds within a few seconds. Then nothing has changed.
+    pub fn borrow(&self, days: u64) -> Result<(), AgentError> {
+        if days > MAX_DAYS {
+            return Err(AgentError::invalid(format!("borrowing for {days} days"), format!("expected 0 to {MAX_DAYS}")));
+        }
+        if self.has_ended() {
+            return Err(AgentError::invalid("borrowing", "the checkout has ended"));
+        }
+        let holder = &self.holder;
+        match days {
+            0 => holder.client.end_borrowing(&holder.licenses).map(drop)?,
+            days => holder.borrow(days)?,
+        }
+        holder.borrow_notices.lock().clear();
+        Ok(())
+    }
+}
+
+impl Holder {
+    fn uses_job_seats(&self) -> bool {
+        self.is_job || self.providers().is_some()
+    }
+
+    fn borrow(&self, days: u64) -> Result<(), AgentError> {
+        if self.uses_job_seats() {
+            return Err(AgentError::denied("not-borrowable", "borrowing", "A job cannot borrow its licenses.", None));
+        }
+        // A request to borrow cannot wait in the queue.
+        self.verdict()?;
+        self.client.require_server("nothing was borrowed")?;
+        self.client.call(Call::Borrow { licenses: self.request(), days })?;
+        let status = self.client.status();
+        match status.refused.iter().find(|denial| self.licenses.iter().any(|wanted| wanted.tag == denial.tag)) {
+            Some(denial) => Err(self.denied(&denial.code, &denial.tag, &denial.detail)),
+            None => Ok(()),
+        }
+    }
+
+    /// Does what `LICRAFT_BORROW` asks for, with the licenses that the checkout has just got. After a denial, the
+    /// product works on with its lease. Returns what to tell the user.
+    pub(super) fn obey_borrow_variable(&self, days: u64) -> Result<Vec<String>, AgentError> {
+        if days == 0 {
+            let notice = self.client.end_borrowing(&self.licenses)?;
+            // An older server may have given the seat to a waiter.
+            if !self.is_held() {
+                self.acquire_for_work()?;
+            }
+            return Ok(Vec::from_iter(notice));
+        }
+        if self.needs_no_server() {
+            return Ok(Vec::new());
+        }
+        if let Some(obstacle) = borrowing::obstacle(&self.client.status(), self.uses_job_seats()) {
+            return Ok(vec![obstacle]);
+        }
+        let result = self.client.call(Call::Borrow { licenses: self.request(), days });
+        Ok(borrowing::notices(result, &self.client.status(), &self.licenses))
+    }
+}
