@@ -9,8 +9,8 @@ use std::ptr::null_mut;
 use std::time::Duration;
 
 /// Registers, gets all of `licenses`, and waits up to `wait_ms` for seats and for the server. A thread renews them
-/// until licraft_close releases them. It runs as a job if `folder` is NULL or the token is for jobs. Returns NULL after
-/// an error or a denial. The functions of a checkout are not in liblicraft_core.
+/// until licraft_close releases them. If `folder` is NULL, it uses the default directory, and with a token for jobs,
+/// none. Returns NULL after an error or a denial. The functions of a checkout are not in liblicraft_core.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn licraft_checkout(
     folder: *const c_char,
@@ -69,15 +69,23 @@ pub unsafe extern "C" fn licraft_idle(agent: *const licraft_agent) -> licraft_re
     unsafe { look(agent, licraft_result::LICRAFT_ERROR, idle) }
 }
 
+/// Borrows the licenses of a checkout for use without a network. With 0 days, it returns them, and the product goes on
+/// with a lease. It fails if borrowing is denied, or no server responds within a few seconds.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn licraft_checkout_borrow(agent: *const licraft_agent, days: u32) -> licraft_result {
+    let borrow = |agent: &licraft_agent| agent.checkout()?.borrow(days.into()).map(|()| licraft_result::LICRAFT_OK);
+    unsafe { look(agent, licraft_result::LICRAFT_ERROR, borrow) }
+}
+
 /// Whether a checkout has all its licenses. While a seat is lost, the checkout waits for it again.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn licraft_held(agent: *const licraft_agent) -> bool {
     unsafe { look(agent, false, |agent| Ok(agent.checkout()?.is_held())) }
 }
 
-/// What a product without a terminal should show its user, one message on each line: the result of LICRAFT_BORROW, and
-/// the last day of each grace period. The checkout also writes them to standard error. Writes and returns as snprintf
-/// does.
+/// What a product without a terminal should show its user, one message on each line: the result of LICRAFT_BORROW, the
+/// last day of each grace period, and that no server can be reached while a license is missing. The checkout also
+/// writes them to standard error. Writes and returns as snprintf does.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn licraft_notices(agent: *const licraft_agent, buffer: *mut c_char, size: usize) -> usize {
     let notices = unsafe { look(agent, Vec::new(), |agent| Ok(agent.checkout()?.notices())) };

@@ -20,6 +20,7 @@ thread_local! {
     /// The code and the text.
     pub static ERROR: RefCell<[CString; 2]> = RefCell::default();
     pub static ERROR_CAUSE: Cell<licraft_cause> = const { Cell::new(licraft_cause::LICRAFT_CAUSE_NONE) };
+    pub static NEEDS_CONNECTION: Cell<bool> = const { Cell::new(false) };
 }
 
 pub struct Clock(pub licraft_clock, pub *mut c_void);
@@ -165,14 +166,15 @@ impl licraft_agent {
 
 /// Keeps the error for this thread, and lets no panic into C.
 pub fn guarded<T>(failed: T, work: impl FnOnce() -> Result<T>) -> T {
-    let (error, cause) = match catch_unwind(AssertUnwindSafe(work)) {
+    let (texts, error) = match catch_unwind(AssertUnwindSafe(work)) {
         Ok(Ok(value)) => return value,
-        Ok(Err(error)) => ([error.code(), &error.to_string()].map(c_string), error.denial_cause()),
+        Ok(Err(error)) => ([error.code(), &error.to_string()].map(c_string), Some(error)),
         Err(_) => (["internal", "a bug in the agent; close it and open it again"].map(c_string), None),
     };
     // In a handler of atexit, the variables of the thread can be gone. The result still shows the failure.
-    _ = ERROR.try_with(|last| last.replace(error));
-    ERROR_CAUSE.set(cause.into());
+    _ = ERROR.try_with(|last| last.replace(texts));
+    ERROR_CAUSE.set(error.as_ref().and_then(AgentError::denial_cause).into());
+    NEEDS_CONNECTION.set(error.is_some_and(|error| error.needs_connection()));
     failed
 }
 

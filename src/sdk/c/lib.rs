@@ -7,10 +7,14 @@
 #[cfg(feature = "transport")]
 mod checkout;
 mod handle;
+#[cfg(feature = "transport")]
+mod proxy;
 
 use agent::{AgentError, Call, DenialCause, Event, Failure, LicenseCount, Setup};
 pub use handle::licraft_agent;
-use handle::{Clock, ERROR, ERROR_CAUSE, Engine, call, copy, guarded, list, look, reason, step, strings, text};
+use handle::{
+    Clock, ERROR, ERROR_CAUSE, Engine, NEEDS_CONNECTION, call, copy, guarded, list, look, reason, step, strings, text,
+};
 use std::ffi::{c_char, c_void};
 use std::ptr::{null, null_mut};
 
@@ -107,7 +111,8 @@ pub struct licraft_license {
 
 /// Opens an agent that keeps its state in `folder`, and speaks HTTPS. Returns NULL after an error.
 /// `settings` are texts of the form NAME=VALUE, with NULL after the last one.
-/// With "ephemeral=true", it is a job: `folder` is NULL.
+/// If `folder` is NULL, it uses the default directory of this product, user and host. With "ephemeral=true", it is a
+/// job, which has none.
 /// `clock` is normally NULL. In tests, it can change the real values that it finds in `now`.
 /// This function is not in liblicraft_core.
 #[cfg(feature = "transport")]
@@ -120,7 +125,11 @@ pub unsafe extern "C" fn licraft_open(
 ) -> *mut licraft_agent {
     guarded(null_mut(), || {
         let (setup, clock) = (Setup::parse(unsafe { strings(settings) }?)?, Clock(clock, context));
-        let folder = if setup.ephemeral { std::path::PathBuf::new() } else { unsafe { handle::directory(folder) }? };
+        let folder = if setup.ephemeral || folder.is_null() {
+            std::path::PathBuf::new()
+        } else {
+            unsafe { handle::directory(folder) }?
+        };
         let clock = Box::new(move || clock.change(client::now()));
         Ok(Engine::Client(client::Client::open_at(&folder, setup, clock)?).into_handle())
     })
@@ -168,6 +177,12 @@ pub extern "C" fn licraft_error_text() -> *const c_char {
 #[unsafe(no_mangle)]
 pub extern "C" fn licraft_error_cause() -> licraft_cause {
     ERROR_CAUSE.get()
+}
+
+/// Whether the last error of this thread is that the product has no connection string yet. Its code is "invalid".
+#[unsafe(no_mangle)]
+pub extern "C" fn licraft_error_needs_connection() -> bool {
+    NEEDS_CONNECTION.get()
 }
 
 unsafe fn counts(licenses: *const licraft_license, length: usize) -> Result<Vec<LicenseCount>, AgentError> {

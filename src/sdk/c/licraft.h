@@ -114,13 +114,18 @@ typedef struct licraft_action {
   bool tls_or_later;
 } licraft_action;
 
+// Writes the proxy for `url` into `buffer`, as http://[NAME:PASSWORD@]HOST:PORT with a zero byte, or leaves it empty.
+// It runs in the thread of the call or the checkout, and must not call this library.
+typedef void (*licraft_proxy_lookup)(const char *url, char *buffer, size_t size);
+
 #ifdef __cplusplus
 extern "C" {
 #endif // __cplusplus
 
 // Opens an agent that keeps its state in `folder`, and speaks HTTPS. Returns NULL after an error.
 // `settings` are texts of the form NAME=VALUE, with NULL after the last one.
-// With "ephemeral=true", it is a job: `folder` is NULL.
+// If `folder` is NULL, it uses the default directory of this product, user and host. With "ephemeral=true", it is a
+// job, which has none.
 // `clock` is normally NULL. In tests, it can change the real values that it finds in `now`.
 // This function is not in liblicraft_core.
 struct licraft_agent *licraft_open(const char *folder, const char *const *settings, licraft_clock clock, void *context);
@@ -144,6 +149,9 @@ const char *licraft_error_text(void);
 
 // The cause of the last error of this thread, if a license was denied.
 licraft_cause licraft_error_cause(void);
+
+// Whether the last error of this thread is that the product has no connection string yet. Its code is "invalid".
+bool licraft_error_needs_connection(void);
 
 // Registers. A repeat with the same token gives the same instance. "" is the token of the connection string.
 licraft_result licraft_register(const struct licraft_agent *agent, const char *token, uint32_t flags);
@@ -246,8 +254,8 @@ licraft_result licraft_failed(const struct licraft_agent *agent, uint32_t cause,
 licraft_result licraft_waited(const struct licraft_agent *agent);
 
 // Registers, gets all of `licenses`, and waits up to `wait_ms` for seats and for the server. A thread renews them
-// until licraft_close releases them. It runs as a job if `folder` is NULL or the token is for jobs. Returns NULL after
-// an error or a denial. The functions of a checkout are not in liblicraft_core.
+// until licraft_close releases them. If `folder` is NULL, it uses the default directory, and with a token for jobs,
+// none. Returns NULL after an error or a denial. The functions of a checkout are not in liblicraft_core.
 struct licraft_agent *licraft_checkout(const char *folder,
                                        const char *const *settings,
                                        const struct licraft_license *licenses,
@@ -271,16 +279,24 @@ licraft_result licraft_ensure(const struct licraft_agent *agent);
 // administrator's idle timeout, its seats go to those who wait for them. Repeated calls keep the time of the first one.
 licraft_result licraft_idle(const struct licraft_agent *agent);
 
+// Borrows the licenses of a checkout for use without a network. With 0 days, it returns them, and the product goes on
+// with a lease. It fails if borrowing is denied, or no server responds within a few seconds.
+licraft_result licraft_checkout_borrow(const struct licraft_agent *agent, uint32_t days);
+
 // Whether a checkout has all its licenses. While a seat is lost, the checkout waits for it again.
 bool licraft_held(const struct licraft_agent *agent);
 
-// What a product without a terminal should show its user, one message on each line: the result of LICRAFT_BORROW, and
-// the last day of each grace period. The checkout also writes them to standard error. Writes and returns as snprintf
-// does.
+// What a product without a terminal should show its user, one message on each line: the result of LICRAFT_BORROW, the
+// last day of each grace period, and that no server can be reached while a license is missing. The checkout also
+// writes them to standard error. Writes and returns as snprintf does.
 size_t licraft_notices(const struct licraft_agent *agent, char *buffer, size_t size);
 
 // Releases the licenses of a checkout before licraft_close, which cannot report a failure.
 licraft_result licraft_checkin(const struct licraft_agent *agent);
+
+// Sets the function that all agents of this process ask when a public address cannot be reached directly, and
+// HTTPS_PROXY is not set. NULL removes it. This function is not in liblicraft_core.
+void licraft_set_proxy_lookup(licraft_proxy_lookup lookup);
 
 #ifdef __cplusplus
 }  // extern "C"

@@ -107,12 +107,14 @@ def build_wheel(wheel_directory: str, config_settings: object = None, metadata_d
         "License-Expression: {license}\nLicense-File: LICENSE\nLicense-File: third-party.txt\n"
         "Requires-Python: {requires-python}\nDescription-Content-Type: text/markdown\n\n"
     ).format_map(project)
-    files = {f"licraft/{file.name}": file.read_bytes() for file in sorted(HERE.glob("licraft/*.py"))} | {
+    sources = sorted(HERE.glob("licraft/**/*.py"))
+    files = {file.relative_to(HERE).as_posix(): file.read_bytes() for file in sources} | {
         "licraft/py.typed": b"",
         f"licraft/liblicraft{library.suffix}": library.read_bytes(),
         f"{info}/licenses/LICENSE": (TOP / "LICENSE").read_bytes(),
         f"{info}/licenses/third-party.txt": notices(library),
         f"{info}/METADATA": metadata.encode() + (HERE / project["readme"]).read_bytes(),
+        f"{info}/entry_points.txt": b"[pyinstaller40]\nhook-dirs = licraft._pyinstaller:hook_directories\n",
         f"{info}/WHEEL": f"Wheel-Version: 1.0\nGenerator: licraft\nRoot-Is-Purelib: false\nTag: {tag}\n".encode(),
     }
     files[f"{info}/RECORD"] = ("".join(record(*file) for file in files.items()) + f"{info}/RECORD,,\n").encode()

@@ -38,7 +38,7 @@ static FILE *open_file(const char *path, const char *mode) {
 
 static licraft_agent *agent, *checkout;
 static const char *settings[64];
-static char value[256], answer[1 << 21];
+static char value[1024], answer[1 << 21];
 
 static void shifted(void *path, licraft_now *now) {
     long long wall, uptime, boot;
@@ -66,12 +66,13 @@ static licraft_result run(char **words, const licraft_license *counts, size_t le
         return checkout ? LICRAFT_OK : LICRAFT_ERROR;
     }
     if (IS("ensure")) return licraft_ensure(checkout);
+    if (IS("checkout-borrow")) return licraft_checkout_borrow(checkout, atoi(words[1]));
     if (IS("idle")) return licraft_idle(checkout);
     if (IS("reclaimed")) {
         licraft_status(checkout, NULL, answer, sizeof answer);
         strcpy(value, strstr(answer, "\"seat-reclaimed\"") ? "true" : "false");
     }
-    if (IS("notices")) licraft_notices(checkout, value, sizeof value); // Not part of the conformance run.
+    if (IS("notices")) licraft_notices(checkout, value, sizeof value);
     if (IS("held")) strcpy(value, licraft_held(checkout) ? "true" : "false");
     if (IS("checkin")) {
         licraft_close(checkout);
@@ -113,6 +114,8 @@ static licraft_result run(char **words, const licraft_license *counts, size_t le
     if (IS("license")) licraft_license_status(agent, words[1], words[2], value, sizeof value);
     if (IS("cause")) strcpy(value, causes[licraft_denial_cause(agent, words[1])]);
     if (IS("error-cause")) strcpy(value, causes[licraft_error_cause()]);
+    if (IS("needs-connection")) strcpy(value, licraft_error_needs_connection() ? "true" : "false");
+    if (IS("outage")) licraft_status(agent, "outage", value, sizeof value);
     if (IS("may-restrict")) strcpy(value, licraft_may_restrict(agent) ? "true" : "false");
     if (IS("reads-only")) licraft_status(agent, "readsOnly", value, sizeof value);
     if (IS("storage-failure")) licraft_status(agent, "storageFailure", value, sizeof value);

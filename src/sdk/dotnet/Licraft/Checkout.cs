@@ -115,6 +115,27 @@ public sealed class Checkout : IDisposable, IAsyncDisposable
         EnsureAsync(cancellationToken).GetAwaiter().GetResult();
 
     /// <summary>
+    /// Borrows the licenses for use without a network. With 0 days, it returns them, and the product goes on with a
+    /// lease.
+    /// </summary>
+    /// <param name="days">At most 365. The vendor or the administrator can allow fewer.</param>
+    /// <param name="cancellationToken">Stops waiting for the request, which continues in the background.</param>
+    /// <exception cref="LicenseDeniedException">Borrowing is denied.</exception>
+    /// <exception cref="ServerUnreachableException">No server has responded within a few seconds.</exception>
+    public Task BorrowAsync(int days, CancellationToken cancellationToken = default)
+    {
+        ArgumentOutOfRangeException.ThrowIfNegative(days);
+        ObjectDisposedException.ThrowIf(_isDisposed, this);
+        cancellationToken.ThrowIfCancellationRequested();
+        return Background.Run(() => _agent.Call(agent => Native.licraft_checkout_borrow(agent, (uint)days)))
+            .WaitAsync(cancellationToken);
+    }
+
+    /// <inheritdoc cref="BorrowAsync"/>
+    public void Borrow(int days, CancellationToken cancellationToken = default) =>
+        BorrowAsync(days, cancellationToken).GetAwaiter().GetResult();
+
+    /// <summary>
     /// Reports that the product does no licensed work until the next <see cref="EnsureAsync"/>. After the
     /// administrator's idle timeout, its seats go to those who wait. Repeated calls keep the time of the first one.
     /// </summary>
@@ -137,8 +158,9 @@ public sealed class Checkout : IDisposable, IAsyncDisposable
     }
 
     /// <summary>
-    /// Returns what a product without a console should show its user: the result of <c>LICRAFT_BORROW</c>, and the
-    /// last day of each grace period. The checkout also writes these messages to standard error.
+    /// Returns what a product without a console should show its user: the result of <c>LICRAFT_BORROW</c>, the last
+    /// day of each grace period, and that no server can be reached while a license is missing. The checkout also
+    /// writes these messages to standard error.
     /// </summary>
     public IReadOnlyList<string> GetNotices()
     {

@@ -8,6 +8,12 @@ public class LicraftException(string code, string message) : Exception(message)
     /// <summary>The stable error code of the server or the agent, such as <c>unreachable</c>.</summary>
     public string Code { get; } = code;
 
+    /// <summary>
+    /// Whether the product has no connection string yet, so that it should ask its user for one. The code is
+    /// <c>invalid</c>.
+    /// </summary>
+    public bool NeedsConnection { get; internal init; }
+
     internal static LicraftException Create(string code, string message, DenialCause? cause) => code switch
     {
         _ when cause is not null || IsDenial(code) => new LicenseDeniedException(code, message, cause),

@@ -42,6 +42,11 @@ internal static unsafe partial class Native
         try
         {
             _ = licraft_error_cause();
+            // The library outlives a plug-in that is unloaded, and must not call into it then.
+            if (!typeof(Native).Assembly.IsCollectible)
+            {
+                licraft_set_proxy_lookup(&PlatformProxy.LookUp);
+            }
         }
         catch (Exception error) when (error is DllNotFoundException or BadImageFormatException)
         {
@@ -87,7 +92,10 @@ internal static unsafe partial class Native
             _ => DenialCause.Other,
         };
         string code = Marshal.PtrToStringUTF8(licraft_error_code()) ?? "";
-        return LicraftException.Create(code, Marshal.PtrToStringUTF8(licraft_error_text()) ?? "", cause);
+        string message = Marshal.PtrToStringUTF8(licraft_error_text()) ?? "";
+        return licraft_error_needs_connection()
+            ? new LicraftException(code, message) { NeedsConnection = true }
+            : LicraftException.Create(code, message, cause);
     }
 
     [LibraryImport(Library)]
@@ -98,6 +106,13 @@ internal static unsafe partial class Native
 
     [LibraryImport(Library)]
     private static partial int licraft_error_cause();
+
+    [LibraryImport(Library)]
+    [return: MarshalAs(UnmanagedType.U1)]
+    private static partial bool licraft_error_needs_connection();
+
+    [LibraryImport(Library)]
+    private static partial void licraft_set_proxy_lookup(delegate* unmanaged<nint, byte*, nuint, void> lookup);
 
     [LibraryImport(Library, StringMarshalling = Utf8)]
     public static partial AgentHandle licraft_open(
@@ -112,6 +127,9 @@ internal static unsafe partial class Native
 
     [LibraryImport(Library)]
     public static partial Result licraft_checkout_poll(AgentHandle agent, ulong timeoutMs);
+
+    [LibraryImport(Library)]
+    public static partial Result licraft_checkout_borrow(AgentHandle agent, uint days);
 
     [LibraryImport(Library)]
     public static partial Result licraft_idle(AgentHandle agent);

@@ -16,7 +16,9 @@ public abstract class ProductOptions
     /// <summary>The product's version, which a license can restrict.</summary>
     public required string SoftwareVersion { get; init; }
 
-    /// <summary>A private directory that survives updates. It is created if it is missing. A job has none.</summary>
+    /// <summary>
+    /// A private directory that survives updates. It has a default for each product, user and host. A job has none.
+    /// </summary>
     public string? StateDirectory { get; init; }
 
     /// <summary>The secret connection string. Defaults to <c>LICRAFT_CONNECTION</c> unless URLs are set.</summary>
@@ -68,7 +70,7 @@ public abstract class ProductOptions
     public TimeSpan Timeout { get; init; } = TimeSpan.FromSeconds(30);
 
     /// <summary>An absolute path, because a file dialog can change the current directory.</summary>
-    internal virtual string? FullStateDirectory()
+    internal string? FullStateDirectory()
     {
         if (StateDirectory is null)
         {
@@ -130,7 +132,7 @@ public abstract class ProductOptions
         value is bool isOn ? Setting(name, isOn ? "true" : "false") : null;
 }
 
-/// <summary>The settings of a <see cref="Checkout"/>. Without a state directory, it runs as a job.</summary>
+/// <summary>The settings of a <see cref="Checkout"/>.</summary>
 public sealed class CheckoutOptions : ProductOptions
 {
     /// <summary>
@@ -139,10 +141,22 @@ public sealed class CheckoutOptions : ProductOptions
     public TimeSpan WaitTimeout { get; init; } = System.Threading.Timeout.InfiniteTimeSpan;
 
     /// <summary>
+    /// How long to wait while no server responds, however long <see cref="WaitTimeout"/> waits for a busy seat. By
+    /// default there is no limit.
+    /// </summary>
+    public TimeSpan ServerWaitTimeout { get; init; } = System.Threading.Timeout.InfiniteTimeSpan;
+
+    /// <summary>
     /// Receives the status whenever <see cref="AgentStatus.QueuePosition"/> or <see cref="AgentStatus.Outage"/>
     /// changes during a wait.
     /// </summary>
     public IProgress<AgentStatus>? WaitProgress { get; init; }
+
+    private protected override IEnumerable<string?> Settings()
+    {
+        string serverWait = Arguments.Milliseconds(ServerWaitTimeout).ToString(CultureInfo.InvariantCulture);
+        return [.. base.Settings(), Setting("server_wait_ms", serverWait)];
+    }
 }
 
 /// <summary>The settings of an <see cref="Agent"/>.</summary>
@@ -162,15 +176,6 @@ public sealed class AgentOptions : ProductOptions
     /// call finishes with the real clocks, and then throws the same exception.
     /// </summary>
     public Func<ClockReading, ClockReading>? Clock { get; init; }
-
-    internal override string? FullStateDirectory()
-    {
-        if (StateDirectory is null && !Ephemeral)
-        {
-            throw new ArgumentException("An agent needs a StateDirectory, or Ephemeral for a job.");
-        }
-        return base.FullStateDirectory();
-    }
 
     private protected override IEnumerable<string?> Settings() =>
         [.. base.Settings(), Setting("ephemeral", Ephemeral), Setting("devices", Devices), Setting("device", Device)];

@@ -10,6 +10,7 @@ import licraft
 
 settings: dict[str, Any] = dict(argument.split("=", 1) for argument in sys.argv[1:])
 clock_file, timeout = Path(settings.pop("clock")), int(settings.pop("timeout_ms")) / 1000
+server_wait = float(settings.pop("server_wait_ms", "inf")) / 1000
 settings["require_proof"] = settings.get("require_proof") == "true"
 settings["ephemeral"] = settings.get("ephemeral") == "true"
 for flag in settings.keys() & {"enforce", "send_login_name", "send_host_name"}:
@@ -31,14 +32,17 @@ async def command(agent: licraft.AsyncAgent, words: list[str]) -> object:
             await agent.register(*rest)
         case ["checkout", folder, ms, *_]:
             options = settings | {"folder": "" if folder == "-" else folder, "timeout": timeout, "wait": int(ms) / 1000}
-            checkouts.append(await scope.enter_async_context(licraft.Checkout(counts, **options)))
+            checkout = licraft.Checkout(counts, server_wait=server_wait, **options)
+            checkouts.append(await scope.enter_async_context(checkout))
         case ["ensure"]:
             await checkouts[-1].ensure_async()
+        case ["checkout-borrow", days]:
+            checkouts[-1].borrow(int(days))
         case ["idle"]:
             checkouts[-1].idle()
         case ["reclaimed"]:
             return str(any(one.code == "seat-reclaimed" for one in checkouts[-1].status().refused.values())).lower()
-        case ["notices"]:  # Not part of the conformance run.
+        case ["notices"]:
             return " ".join(checkouts[-1].notices())
         case ["held"]:
             return str(checkouts[-1].held()).lower()
@@ -99,6 +103,10 @@ async def command(agent: licraft.AsyncAgent, words: list[str]) -> object:
             return denial.cause or ""
         case ["error-cause"]:
             return errors[-1].cause or ""
+        case ["needs-connection"]:
+            return str(errors[-1].needs_connection).lower()
+        case ["outage"]:
+            return agent.status().outage or ""
         case ["may-restrict"]:
             return str(agent.status().may_restrict).lower()
         case ["reads-only"]:

@@ -7,7 +7,7 @@ import time
 import weakref
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from ctypes import c_char_p, create_string_buffer, string_at
+from ctypes import create_string_buffer, string_at
 from typing import TYPE_CHECKING, Any, Self
 
 from ._native import (
@@ -24,6 +24,7 @@ from ._native import (
     last_error,
     milliseconds,
     number,
+    strings,
     text,
 )
 
@@ -72,7 +73,7 @@ class Agent:
     """The licensing state of a product, in a folder. Threads can share it.
 
     Calls take turns and raise `Error`. `count`, `status` and `due` never wait for the network.
-    With `ephemeral`, it is a job, which needs no `folder`.
+    `folder` has a default for each product, user and host. With `ephemeral`, it is a job, which needs none.
     """
 
     def __init__(
@@ -122,7 +123,7 @@ class Agent:
         # An interrupted call keeps this lock until it has finished.
         self._in_library = threading.Lock()
         directory = text("folder", _expand_home(os.fspath(folder)))
-        self._handle = self._open(directory, (c_char_p * (len(settings) + 1))(*settings))
+        self._handle = self._open(directory, settings)
         if not self._handle:
             raise last_error()
         self._free = weakref.finalize(self, functions["close"], self._handle)
@@ -255,8 +256,8 @@ class Agent:
         """Takes the answer to an exported request."""
         self._call("import", file, len(file))
 
-    def _open(self, folder: bytes, settings: object) -> object:
-        return functions["open"](folder, settings, self._clock, None)
+    def _open(self, folder: bytes, settings: list[bytes]) -> object:
+        return functions["open"](folder, strings(settings), self._clock, None)
 
     def _close_handle(self) -> None:
         with self._in_library:

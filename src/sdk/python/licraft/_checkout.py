@@ -7,7 +7,7 @@ from ctypes import create_string_buffer
 from typing import TYPE_CHECKING, Self, TypedDict, Unpack
 
 from ._agent import Agent, warn
-from ._native import ERROR, POLL_MS, WAIT, Error, counts, functions, last_error, milliseconds
+from ._native import ERROR, POLL_MS, WAIT, Error, counts, functions, last_error, milliseconds, number, strings
 
 if TYPE_CHECKING:
     from ._status import Status
@@ -34,18 +34,32 @@ class Options(TypedDict, total=False):
     timeout: float
 
 
+def has_log_handler() -> bool:
+    import logging
+
+    return logging.getLogger("licraft").hasHandlers()
+
+
 class Holder(Agent):
     """An agent whose licenses a thread of the library gets and renews."""
 
     def __init__(
-        self, licenses: Mapping[str, int], wait: float, folder: str, pid: str, version: str, options: Options
+        self,
+        licenses: Mapping[str, int],
+        wait: float,
+        server_wait: float,
+        folder: str,
+        pid: str,
+        version: str,
+        options: Options,
     ) -> None:
         self._has_logged = False
+        self._server_wait = f"server_wait_ms={milliseconds(server_wait)}".encode()
         self._request = (*counts(licenses), milliseconds(wait))
         super().__init__(folder, pid=pid, software_version=version, **options)
 
-    def _open(self, folder: bytes, settings: object) -> object:
-        return functions["checkout_start"](folder or None, settings, *self._request)
+    def _open(self, folder: bytes, settings: list[bytes]) -> object:
+        return functions["checkout_start"](folder or None, strings([*settings, self._server_wait]), *self._request)
 
     def poll(self, timeout_ms: int) -> bool:
         result = self._read("checkout_poll", timeout_ms)
@@ -54,10 +68,14 @@ class Holder(Agent):
         if result == WAIT and not self._has_logged:
             status = self.status()
             cause = f"queue position {status.place}" if status.place else status.outage
-            if cause:
+            self._has_logged = bool(cause)
+            # The library has printed the outage, and without a handler, the log would print it again.
+            if status.place or (cause and has_log_handler()):
                 warn("waiting for a license: %s", cause)
-                self._has_logged = True
         return result != WAIT
+
+    def borrow_held(self, days: int) -> None:
+        self._call("checkout_borrow", number("days", days, 32))
 
     def idle(self) -> None:
         if self._read("idle") == ERROR:
@@ -83,9 +101,10 @@ class Holder(Agent):
 class Checkout:
     """Holds `licenses` within `with` or `async with`: it registers, waits up to `wait` seconds, renews and releases.
 
-    It runs as a job if there is no `folder` or the token is for jobs. The default of `connection` is
-    LICRAFT_CONNECTION. A denial raises `Error` with its code. The licenses end after their term and its grace period,
-    unless `enforce` is false. If LICRAFT_BORROW is set, it borrows them for that many days.
+    It gives up earlier if no server has responded for `server_wait` seconds. `folder` has a default for each product,
+    user and host, and a token for jobs needs none. The default of `connection` is LICRAFT_CONNECTION. A denial raises
+    `Error` with its code. The licenses end after their term and its grace period, unless `enforce` is false. If
+    LICRAFT_BORROW is set, it does what `borrow` does.
     """
 
     def __init__(
@@ -96,10 +115,12 @@ class Checkout:
         pid: str,
         software_version: str,
         wait: float = math.inf,
+        server_wait: float = math.inf,
         **options: Unpack[Options],
     ) -> None:
         self._licenses = dict(licenses)
-        self._arguments = (self._licenses, wait, os.path.expanduser(folder), pid, software_version, options)
+        directory = os.path.expanduser(folder)
+        self._arguments = (self._licenses, wait, server_wait, directory, pid, software_version, options)
         self._holder: Holder | None = None
 
     def __enter__(self) -> Self:
@@ -142,6 +163,13 @@ class Checkout:
         while not self._started().poll(0):
             await asyncio.sleep(POLL_MS / 1000)
 
+    def borrow(self, days: int) -> None:
+        """Borrows the licenses for use without a network. With 0 days, it returns them, and goes on with a lease.
+
+        It raises `Error` if borrowing is denied, or no server responds within a few seconds.
+        """
+        self._started().borrow_held(days)
+
     def idle(self) -> None:
         """Reports that the product does no licensed work until the next `ensure`.
 
@@ -162,7 +190,7 @@ class Checkout:
         return self._started().status()
 
     def notices(self) -> list[str]:
-        """What a product without a terminal should show: the result of LICRAFT_BORROW, and each grace period's end."""
+        """What a product without a terminal should show: the result of LICRAFT_BORROW, a grace period, an outage."""
         return self._started().notices()
 
     def _started(self) -> Holder:

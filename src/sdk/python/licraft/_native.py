@@ -46,12 +46,16 @@ CAUSES = {
 
 
 class Error(Exception):
-    """A call has failed. `code` is a word for programs, such as "unreachable". A denial can also have a `cause`."""
+    """A call has failed. `code` is a word for programs, such as "unreachable". A denial can also have a `cause`.
+
+    If `needs_connection` is true, the product has no connection string yet, and should ask its user for one.
+    """
 
     def __init__(self, code: str, text: str, cause: DenialCause | None = None) -> None:
         super().__init__(code, text)
         self.code = code
         self.cause = cause
+        self.needs_connection = False
 
     def __str__(self) -> str:
         return str(self.args[1])
@@ -83,6 +87,7 @@ SIGNATURES: dict[str, list[Any]] = {
     "open": [c_void_p, c_char_p, POINTER(c_char_p), Clock, c_void_p],
     "checkout_start": [c_void_p, c_char_p, POINTER(c_char_p), POINTER(Count), c_size_t, c_uint64],
     "checkout_poll": [c_int32, c_void_p, c_uint64],
+    "checkout_borrow": [c_int32, c_void_p, c_uint32],
     "idle": [c_int32, c_void_p],
     "notices": [c_size_t, c_void_p, c_char_p, c_size_t],
     "checkin": [c_int32, c_void_p],
@@ -91,6 +96,7 @@ SIGNATURES: dict[str, list[Any]] = {
     "error_code": [c_char_p],
     "error_text": [c_char_p],
     "error_cause": [c_int32],
+    "error_needs_connection": [c_bool],
     "register": [c_int32, c_void_p, c_char_p, c_uint32],
     "request": [c_int32, c_void_p, POINTER(Count), c_size_t, c_uint32],
     "borrow": [c_int32, c_void_p, POINTER(Count), c_size_t, c_uint32, c_uint32],
@@ -114,7 +120,9 @@ for name, function in functions.items():
 
 def last_error() -> Error:
     cause = CAUSES.get(functions["error_cause"]())
-    return Error(functions["error_code"]().decode(), functions["error_text"]().decode(), cause)
+    error = Error(functions["error_code"]().decode(), functions["error_text"]().decode(), cause)
+    error.needs_connection = functions["error_needs_connection"]()
+    return error
 
 
 def text(name: str, value: str) -> bytes:
@@ -136,6 +144,11 @@ def number(name: str, value: int, bits: int = 64) -> int:
 
 def milliseconds(seconds: float) -> int:
     return int(min(max(seconds, 0) * 1000, 1 << 53))
+
+
+def strings(items: list[bytes]) -> object:
+    """An array with NULL after the last item."""
+    return (c_char_p * (len(items) + 1))(*items)
 
 
 def counts(licenses: Mapping[str, int]) -> tuple[object, int]:

@@ -43,6 +43,7 @@ internal sealed class Driver(Settings settings) : IAsyncDisposable
     {
         ["held"] => Show(_checkouts.Peek().IsHeld),
         ["reclaimed"] => Show(_checkouts.Peek().GetStatus().Denials.Values.Any(one => one.Code == "seat-reclaimed")),
+        ["notices"] => Show(string.Join(' ', _checkouts.Peek().GetNotices())),
         ["place"] => Show(_agent.GetStatus().QueuePosition ?? 0),
         ["due"] => Show((long)_agent.TimeUntilDue.TotalMilliseconds),
         ["count", var tag] => Show(_agent.GetCount(tag)),
@@ -52,6 +53,8 @@ internal sealed class Driver(Settings settings) : IAsyncDisposable
         ["license", var tag, "validUntil"] => Show(License(tag)?.ValidUntil),
         ["cause", var tag] => Show(_agent.GetStatus().Denials.GetValueOrDefault(tag)?.Cause),
         ["error-cause"] => Show((_lastError as LicenseDeniedException)?.Cause),
+        ["needs-connection"] => Show(_lastError?.NeedsConnection ?? false),
+        ["outage"] => Show(_agent.GetStatus().Outage),
         ["may-restrict"] => Show(_agent.GetStatus().MayRestrict),
         ["reads-only"] => Show(_agent.GetStatus().IsReadOnly),
         ["storage-failure"] => Show(_agent.GetStatus().StorageFailure),
@@ -95,6 +98,7 @@ internal sealed class Driver(Settings settings) : IAsyncDisposable
     private Task CallAsync(string[] words) => words switch
     {
         ["ensure"] => _checkouts.Peek().EnsureAsync(),
+        ["checkout-borrow", var days] => _checkouts.Peek().BorrowAsync(Days(days)),
         ["register", .. var token] => _agent.RegisterAsync(token.FirstOrDefault()),
         ["request", .. var pairs] => _agent.RequestAsync(Counts(pairs)),
         ["borrow", var days, .. var pairs] => _agent.BorrowAsync(Counts(pairs), Days(days)),

@@ -46,6 +46,7 @@ internal sealed class Settings(string[] arguments)
         {
             StateDirectory = directory,
             WaitTimeout = wait,
+            ServerWaitTimeout = Text("server_wait_ms") is string ms ? Milliseconds(ms) : Timeout.InfiniteTimeSpan,
             ProductId = agent.ProductId,
             SoftwareVersion = agent.SoftwareVersion,
             Connection = agent.Connection,

@@ -1,0 +1,42 @@
+using System.Net;
+using System.Runtime.InteropServices;
+using System.Text;
+
+namespace Licraft;
+
+/// <summary>
+/// Tells the C library which proxy .NET would use, such as that of Windows's settings or a PAC file. The library asks
+/// only after a direct attempt at a public address has failed, because the discovery can take seconds.
+/// </summary>
+internal static unsafe class PlatformProxy
+{
+    [UnmanagedCallersOnly]
+    public static void LookUp(nint url, byte* buffer, nuint size)
+    {
+        try
+        {
+            string proxy = Find(new Uri(Marshal.PtrToStringUTF8(url) ?? ""));
+            Encoding.UTF8.GetBytes($"{proxy}\0", new Span<byte>(buffer, checked((int)size)));
+        }
+#pragma warning disable CA1031 // An exception that reaches native code ends the process.
+        catch (Exception error)
+#pragma warning restore CA1031
+        {
+            *buffer = 0;
+            Background.Warn($"the system's proxy is unknown: {error.Message}");
+        }
+    }
+
+    private static string Find(Uri server)
+    {
+        IWebProxy settings = HttpClient.DefaultProxy;
+        if (settings.IsBypassed(server) || settings.GetProxy(server) is not Uri proxy || proxy == server)
+        {
+            return "";
+        }
+        string login = settings.Credentials?.GetCredential(proxy, "Basic") is { UserName.Length: > 0 } credential
+            ? $"{Uri.EscapeDataString(credential.UserName)}:{Uri.EscapeDataString(credential.Password)}@"
+            : "";
+        return $"{proxy.Scheme}://{login}{proxy.Host}:{proxy.Port}";
+    }
+}
