@@ -15,6 +15,8 @@ use std::time::Duration;
 
 /// The proxy refuses this name and password.
 pub(crate) const WRONG_LOGIN: &str = "ann:wrong";
+/// To this name and password, it responds that it takes only NTLM and Kerberos.
+pub(crate) const WINDOWS_LOGIN: &str = "ann:windows";
 /// With this name and password, the connection behaves as if a round trip took [`SLOW_ROUND_TRIP`].
 pub(crate) const SLOW_LOGIN: &str = "ann:slow";
 const SLOW_ROUND_TRIP: Duration = Duration::from_millis(1_100);
@@ -77,7 +79,7 @@ impl Drop for Port {
 
 /// A port that drops each connection attempt, as a host does that is off.
 pub(crate) struct DeadPort {
-    address: SocketAddr,
+    pub address: SocketAddr,
     /// The listener accepts nothing, and these connections fill its backlog.
     _open: (TcpListener, Vec<TcpStream>),
 }
@@ -104,6 +106,10 @@ fn serve(mut stream: TcpStream, tls: &ServerTls, inbox: &Sender<Heard>) -> Resul
         let head = Head::read(&mut BufReader::new(&stream))?;
         if head.header("proxy-authorization").ends_with(&STANDARD.encode(WRONG_LOGIN)) {
             return Ok(stream.write_all(b"HTTP/1.1 407 Proxy Authentication Required\r\nContent-Length: 0\r\n\r\n")?);
+        }
+        if head.header("proxy-authorization").ends_with(&STANDARD.encode(WINDOWS_LOGIN)) {
+            let schemes = "Proxy-Authenticate: Negotiate\r\nProxy-Authenticate: NTLM";
+            return Ok(write!(stream, "HTTP/1.1 407 Proxy Authentication Required\r\n{schemes}\r\n\r\n")?);
         }
         if head.header("proxy-authorization").ends_with(&STANDARD.encode(SLOW_LOGIN)) {
             round_trip = SLOW_ROUND_TRIP;

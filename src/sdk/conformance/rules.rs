@@ -4,6 +4,7 @@ mod addresses;
 mod calls;
 mod checkout;
 mod claims;
+mod desktop;
 mod environment;
 mod folder;
 mod identity;
@@ -12,7 +13,9 @@ mod inherit;
 mod jobs;
 mod lies;
 mod models;
+mod outage;
 mod requests;
+mod returns;
 mod rotation;
 mod start;
 mod state;
@@ -57,6 +60,9 @@ pub fn rules() -> Vec<Rule> {
         idle::RULES,
         environment::RULES,
         variables::RULES,
+        outage::RULES,
+        returns::RULES,
+        desktop::RULES,
     ]
     .concat()
 }

@@ -252,6 +252,16 @@ impl Run {
         }
     }
 
+    /// Drops all requests until the command ends. Returns its line.
+    pub fn finish_unserved(&mut self, command: &str) -> Result<String> {
+        self.start(command)?;
+        loop {
+            if let Err(line) = self.next()? {
+                return Ok(line);
+            }
+        }
+    }
+
     /// Moves the wall clock, the uptime and the boot number of the product.
     pub fn shift(&mut self, by: [i64; 3]) -> Result<()> {
         self.note(format!("the clocks of the product move by {by:?}"));
@@ -276,6 +286,9 @@ impl Run {
                 command.env_remove(name);
             }
         }
+        for name in ["https_proxy", "all_proxy", "no_proxy"] {
+            command.env_remove(name).env_remove(name.to_ascii_uppercase());
+        }
         command
             .args(args)
             .args(settings)
@@ -285,6 +298,7 @@ impl Run {
             .env_remove(client::borrowing::BORROW_VARIABLE)
             .env_remove("LICRAFT_PROXY")
             .env_remove("LICRAFT_NO_PROXY")
+            .env("XDG_STATE_HOME", self.path("home"))
             .envs(&self.variables)
             .process_group(0)
             .stdin(Stdio::piped())

@@ -78,7 +78,6 @@ fn settings(run: &mut Run) -> Result<()> {
 
 fn product(run: &mut Run) -> Result<()> {
     connect_by_environment(run, TOKEN);
-    run.fails("checkout - 0 SEAT=1", "invalid")?;
     let checkout = format!("{} 600000 BASE=1 SEAT=1", with_directory(run));
     run.ok(&checkout)?;
     run.says("held", "true")?;

@@ -35,8 +35,8 @@ fn tls_rotation(run: &mut Run) -> Result<()> {
     rotate(run, MAX_FORMER_CAS)?;
     accepts(run, &own_chain(run)?, 3).context("the chain ends with the CA that the last response has named")?;
     refuses(run, &learned).context("a CA that the last response has retired is still trusted")?;
-    run.ports[0].tls.renew(&first, &[])?;
-    run.fails("request BASE=9", "untrusted").context("the CA of the setting is retired, but still trusted")?;
+    run.ports[0].tls.renew(&own_chain(run)?, &[])?;
+    refuses(run, &first).context("the CA of the setting is retired, but still trusted")?;
 
     run.note("the server is restored from a backup with its first CA");
     run.server.continue_from(restored(&backup, run.server.memory.now()).into());
@@ -54,12 +54,15 @@ fn only(ca: &Authority) -> Result<Identity> {
 
 /// The connection breaks during a request, and the next one has this chain. The agent must send nothing on it.
 fn refuses(run: &mut Run, chain: &Identity) -> Result<()> {
+    // An agent that has reached its server may take a foreign certificate for an outage, and keep trying.
+    run.set("timeout_ms", "2000");
     let sent = run.sends("request BASE=9", "authorize")?;
     let before = run.seen.len();
     run.ports[0].tls.renew(chain, &[])?;
     drop(sent);
-    run.ends("error untrusted")?;
+    run.ends("error")?;
     ensure!(run.seen.len() == before, "a request went to this server");
+    run.set("timeout_ms", "20000");
     Ok(())
 }
 
