@@ -91,8 +91,11 @@ fn conforms_under_wine() {
     let report = sh(&format!("tests/suites/agents/with-wine {dotnet}/Tests/release/Tests.dll"));
     assert!(report.contains("Passed: 7."), "{report}");
 
-    // Windows has no `licraft agent run` to hand seats down.
-    let suite = format!("'{}' agent conformance --skip inherit,checkout.wrapped,environment.seats", program());
+    // Windows has no `licraft agent run` to hand seats down, and another machine ID.
+    let suite = format!(
+        "'{}' agent conformance --skip inherit,checkout.wrapped,environment.seats,desktop.machine-id",
+        program()
+    );
     let report = sh(&format!("tests/suites/agents/with-wine {suite} -- {dotnet}/Driver/release/Driver.dll"));
-    assert!(report.contains("Skipped: 7."), "{report}");
+    assert!(report.contains("Skipped: 8."), "{report}");
 }

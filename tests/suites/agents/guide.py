@@ -47,11 +47,12 @@ agent = licraft.Agent(
 )
 agent.register(os.environ["TOKEN"])
 os.environ["HOME"] = str(work)
+os.environ.pop("XDG_STATE_HOME", None)
 VENDOR_ROOT = (work / "central/vendor-root.pem").read_text()
 tasks = [1, 2]
 has_work, solve_next = tasks.__len__, tasks.pop
 exec((work / "guide.py").read_text())
-assert not tasks and (work / ".solver/licensing/agent.json").exists()
+assert not tasks and len(list(work.glob(".local/state/licraft/SOLVER@*/agent.json"))) == 1
 with licraft.Agent("~/.direct", pid="GUIDE", software_version="1"):
     assert (work / ".direct").is_dir()
 

@@ -58,6 +58,23 @@ fn the_wheel_is_fit_for_an_index() {
     assert!(tag.starts_with("manylinux") && sh("ls target/sdk/*.whl").ends_with(&format!("-{tag}.whl\n")), "{said}");
 }
 
+#[test]
+#[ignore = "long: installs PyInstaller, and freezes a product"]
+fn a_frozen_python_product_has_the_library() {
+    need_sdks();
+    let tool = testkit::tools::python("pyinstaller==6.16.0");
+    let work = tempfile::tempdir().unwrap();
+    let said = sh(&format!(
+        "example=$PWD/src/sdk/python/examples/checkout.py; python3 -m zipfile -e target/sdk/*.whl '{0}/site'; cd '{0}'
+        PYTHONPATH=site PYINSTALLER_CONFIG_DIR=. '{1}/bin/pyinstaller' --log-level WARN \"$example\"
+        rm -r site; env -u LICRAFT_CONNECTION dist/checkout/checkout state 2>&1 || true",
+        work.path().display(),
+        tool.display()
+    ));
+    // Only the C library has this message.
+    assert!(said.starts_with("no connection string is set"), "{said}");
+}
+
 /// The GitHub workflow runs this script on Windows and macOS.
 #[test]
 #[ignore = "long: builds each SDK again"]

@@ -5,6 +5,7 @@ mod dotnet;
 mod environment;
 mod folders;
 mod installs;
+mod laptop;
 mod nested;
 mod orders;
 mod pins;
@@ -89,7 +90,8 @@ fn conforms(driver: &str) {
 const BINDING_RULES: &str = "addresses.learned,addresses.standby,basics,calls,checkout,errors,files,jobs,proxy,queue,\
     borrow.date,clock.hours,copies.link,environment.addresses,\
     disk.read-only,inherit.use,processes,proofs.required,reports.keep,seats.key,seats.reboot,terms.valid-until,\
-    terms.version,environment.foreign,environment.proxy,identity.private,idle.job";
+    terms.version,environment.foreign,environment.proxy,identity.private,idle.job,outage.server-wait,outage.status,\
+    return.denied,return.lease,desktop.directory,desktop.unconnected";
 
 /// For C, which wraps the core in Rust, and for .NET and Python, which wrap C. In CI, `rust_conforms` has the other
 /// rules.

@@ -13,8 +13,8 @@ fn go_compiles_for_windows_and_macos() {
 }
 
 /// The seven rules about a job's inherited seats. Windows has no `licraft agent run` to hand seats down, so its agents
-/// ignore `LICRAFT_SEATS`, and `behaviour.py` checks that.
-const INHERITED_SEATS: &str = "inherit,checkout.wrapped,environment.seats";
+/// ignore `LICRAFT_SEATS`, and `behaviour.py` checks that. The eighth rule knows only Linux's machine ID.
+const ONLY_LINUX: &str = "inherit,checkout.wrapped,environment.seats,desktop.machine-id";
 
 /// Builds an SDK for Windows.
 fn built(sdk: &str) -> TempDir {
@@ -27,9 +27,9 @@ fn built(sdk: &str) -> TempDir {
 }
 
 fn conforms_under_wine(driver: &str) {
-    let suite = format!("'{}' agent conformance --skip {INHERITED_SEATS}", program());
+    let suite = format!("'{}' agent conformance --skip {ONLY_LINUX}", program());
     let report = sh(&format!("tests/suites/agents/with-wine {suite} -- wine {driver}"));
-    assert!(report.contains("Skipped: 7."), "{report}");
+    assert!(report.contains("Skipped: 8."), "{report}");
 }
 
 fn behaves_under_wine(sdk: &str, out: &TempDir, interpreter: &str) {

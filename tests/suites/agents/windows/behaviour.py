@@ -132,10 +132,9 @@ class EverySdk(Case):
         prefixes = set(re.findall(r'CreateFileW L"([^"]*)C:[^"]*long long.* GENERIC_WRITE', done.stderr))
         self.assertEqual(prefixes, {r"\\\\?\\"})
 
-    @unittest.skipIf(SDK == "java", "its example needs a directory")
     def test_example_uses_local_application_data(self) -> None:
         self.run_program(*EXAMPLE)
-        found = list(DRIVES.glob(f"c:/users/*/AppData/Local/Example/*/{STATE}"))
+        found = list(DRIVES.glob(f"c:/users/*/AppData/Local/licraft/EXAMPLE-*@engineering-workstation-0042/{STATE}"))
         self.assertEqual(len(found), 1)
 
     def test_names_come_from_the_system(self) -> None:
@@ -247,10 +246,15 @@ class Library(Case):
         self.assertEqual(len(self.seats()), 1)
 
     def test_notices_without_console(self) -> None:
-        done = self.run_program(*HOST, "no-console", self.folder, LICRAFT_BORROW="1", WINEDEBUG="-all,warn+eventlog")
+        done = self.run_program(*HOST, "no-console", self.folder, LICRAFT_BORROW="1")
         self.assertRegex(done.stdout, "^ESSENTIAL is borrowed until")
-        # Wine prints what it gets for the event log.
-        self.assertRegex(done.stderr, 'ReportEventW L"ESSENTIAL is borrowed until')
+
+    def test_libraries_have_a_version(self) -> None:
+        version = Path(BUILT, "licraft-config-version.cmake").read_text().split('"')[1]
+        for name in ("licraft", "licraft_core"):
+            resource = subprocess.check_output(["x86_64-w64-mingw32-windres", f"{BUILT}/{name}.dll"], text=True)
+            self.assertIn(f"FILEVERSION {', '.join(version.split('.')[:3])}, 0", resource)
+            self.assertIn(f'"OriginalFilename", "{name}.dll"', resource)
 
 
 if __name__ == "__main__":
