@@ -110,6 +110,8 @@ func privateRights() (*uint16, error) {
 // openPrivate opens or creates a file for writing. The flag is 0 or os.O_EXCL.
 func openPrivate(path string, flag int) (*os.File, error) {
 	const revision, share = 1, syscall.FILE_SHARE_READ | syscall.FILE_SHARE_WRITE
+	// On a network path, a file that is open only for writing cannot be cached, and can even be denied.
+	const access = syscall.GENERIC_READ | syscall.GENERIC_WRITE
 	name, err := widePath(path)
 	if err != nil {
 		return nil, err
@@ -134,7 +136,7 @@ func openPrivate(path string, flag int) (*os.File, error) {
 	}
 	var handle syscall.Handle
 	err = patiently(denialWait, func() (err error) {
-		handle, err = syscall.CreateFile(name, syscall.GENERIC_WRITE, share, &security, how, syscall.FILE_ATTRIBUTE_NORMAL, 0)
+		handle, err = syscall.CreateFile(name, access, share, &security, how, syscall.FILE_ATTRIBUTE_NORMAL, 0)
 		return err
 	})
 	if err != nil {
