@@ -96,6 +96,9 @@ func (a *Agent) learned() learnedAddresses {
 	return learned
 }
 
+// hasReachedServer tells whether a server has responded since the operator last named another address or CA.
+func (a *Agent) hasReachedServer() bool { return len(a.learned().Given) > 0 }
+
 // urls are in the order in which they are tried. The first one is that of the next attempt.
 func (a *Agent) urls() []string {
 	learned := a.learned()

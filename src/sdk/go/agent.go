@@ -17,15 +17,15 @@ type Device struct {
 	HostName string `json:"host_name,omitempty"`
 }
 
-// Config describes the product and its server. Folder and PID are required, but see Ephemeral.
+// Config describes the product and its server. Only PID is required.
 type Config struct {
-	Folder string   // Holds the state. Several processes can share it, each with its own requests.
+	Folder string   // Holds the state. Several processes can share it. Default: one for this PID, user and host.
 	URLs   []string // The addresses of the server. Default: those of Connection, or the stored ones of a registered product.
 	CA     string   // The TLS authorities: PEM, or "sha256:HEX" with commas between. Required with URLs.
 	Root   string   // The vendor root: PEM or a fingerprint. If empty, the first answer is believed.
 	Proxy  string   // http://HOST:PORT or http://NAME:PASSWORD@HOST:PORT. Default: LICRAFT_PROXY.
 
-	PID, SN                                string   // The product id and the serial number. Default SN: a stored random one.
+	PID, SN                                string   // The product id and the serial number. Without an SN, the machine counts as the device.
 	ProductType, SoftwareVersion, HostName string   // Shown to administrators. Default type: PID. The vendor can limit the versions.
 	User, Label                            string   // For allocation rules. Defaults: see NoLoginName, and LICRAFT_LABEL.
 	Devices                                []Device // The other devices, if the product is a cluster.
@@ -51,6 +51,10 @@ type Config struct {
 	// Without a User, a Checkout or a job sends the login name. Without a HostName, a Checkout sends the name of the
 	// machine. These turn that off, as LICRAFT_PRIVATE=user,host does.
 	NoLoginName, NoHostName bool
+
+	// ServerWait makes a Checkout give up when no server has responded for this long, although it would wait longer for
+	// a busy seat. Set it in a desktop product. Default: only the limit of the Checkout applies.
+	ServerWait time.Duration
 }
 
 // Codes of errors that the agent finds itself. All other codes come from the server.
@@ -63,6 +67,10 @@ const (
 	CodeLocked       = "locked"       // Another agent has the folder and cannot share it, so this one only reads.
 	CodeNotGranted   = "not-granted"  // A license of a Checkout does not count, although the server has not denied it.
 )
+
+// ErrNoConnection is in an Error with CodeInvalid if the product has no connection string yet, so that it should ask its
+// user for one. Check for it with errors.Is.
+var ErrNoConnection = errors.New("no connection string")
 
 // Error is the type of all errors of an Agent.
 type Error struct {
@@ -113,6 +121,8 @@ type Agent struct {
 	servers   map[string]*server // By URL.
 	server    *server            // That of the last attempt.
 	search    search
+	direct    directWay
+	outage    *outage // Nil if the last attempt of any process had a response.
 	seats     seats
 	queue     queue
 	jobToken  string // A job comes back with it if the server has forgotten it.
@@ -127,7 +137,6 @@ type Agent struct {
 	claimsMayDiffer bool   // The request of the product may not be the claim of this process alone.
 	requestLessAt   int64  // An uptime: see requestLessEvery.
 	waitFailure     error  // Why the last wait has ended.
-	outage          string // Why the last attempt of any process had no response. Empty if it had one.
 
 	failure    error // Why the folder cannot be used.
 	renews     bool  // The running call changes no wish of the product, so it goes on without the disk.
@@ -146,8 +155,15 @@ func newAgent(config Config, isCheckout bool) (*Agent, error) {
 	if config.Ephemeral {
 		config.SN = "job" // The server gives each job its own.
 	}
-	if config.Folder == "" && !config.Ephemeral || config.PID == "" {
-		return nil, fail(CodeInvalid, "the Config is not complete: set Folder and PID")
+	if config.PID == "" {
+		return nil, fail(CodeInvalid, "the Config is not complete: set PID")
+	}
+	if config.Folder == "" && !config.Ephemeral {
+		folder, err := config.defaultFolder()
+		if err != nil {
+			return nil, err
+		}
+		config.Folder = folder
 	}
 	if config.RequireProof && config.Root == "" {
 		return nil, fail(CodeInvalid, "cannot check proofs: Config.Root is empty; with RequireProof, set it to the root certificate of the vendor")
@@ -157,6 +173,9 @@ func newAgent(config Config, isCheckout bool) (*Agent, error) {
 	}
 	if config.Timeout <= 0 {
 		config.Timeout = 30 * time.Second
+	}
+	if config.ServerWait <= 0 {
+		config.ServerWait = duration(never)
 	}
 	if config.Clock == nil {
 		config.Clock = SystemClock

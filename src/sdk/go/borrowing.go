@@ -1,13 +1,13 @@
 package licraft
 
-// LICRAFT_BORROW, with which a user makes a checkout borrow its licenses.
+// A checkout borrows its licenses and returns them, on a call of the product or because the user has set LICRAFT_BORROW.
 
 import (
 	"context"
+	"errors"
 	"os"
 	"strconv"
 	"strings"
-	"time"
 )
 
 const (
@@ -15,38 +15,152 @@ const (
 	maxBorrowDays  = 365 // No license policy allows a longer period.
 )
 
-// borrowDaysOfEnvironment returns 0 if the variable is empty.
-func borrowDaysOfEnvironment() (int, error) {
-	value := strings.TrimSpace(os.Getenv(borrowVariable))
-	if value == "" {
-		return 0, nil
+// Borrow borrows the licenses for use without a network. The vendor or the administrator can allow fewer days; the
+// Status has the date. With 0 days, it returns all borrowed licenses, and the product goes on with a lease.
+//
+// It fails if borrowing is denied, or if no server responds within a few seconds. Then nothing has changed. If only the
+// response to a return is lost, the product needs the server again, as for any lease.
+func (s *Seat) Borrow(ctx context.Context, days int) error {
+	switch {
+	case days < 0 || days > maxBorrowDays:
+		return fail(CodeInvalid, "borrowing for %d days: expected 0 to %d", days, maxBorrowDays)
+	case s.isClosed():
+		return errClosed
+	case days == 0:
+		_, err := s.endBorrowing(ctx)
+		return err
+	case s.usesJobSeats():
+		return fail("not-borrowable", "A job cannot borrow its licenses.")
 	}
-	days, err := strconv.Atoi(value)
-	if err != nil || days < 1 || days > maxBorrowDays {
-		return 0, fail(CodeInvalid, "%s: %q is not a number of days from 1 to %d; correct it, or unset it",
-			borrowVariable, value, maxBorrowDays)
+	// A request to borrow cannot wait in the queue.
+	if err := s.verdict(); err != nil {
+		return err
 	}
-	return days, nil
+	if err := s.requireServer(ctx, "nothing was borrowed"); err != nil {
+		return err
+	}
+	if err := s.agent.Borrow(ctx, days, s.licenses.union(s.borrowed())); err != nil {
+		return err
+	}
+	for _, denial := range s.Status().Refused {
+		if s.licenses.has(denial.Tag) {
+			return s.denied(denial)
+		}
+	}
+	return nil
 }
 
-// borrow turns the licenses that the checkout has just got into borrowed ones, and logs the outcome.
-// After a denial, the product works on with its lease.
-func (s *Seat) borrow(ctx context.Context, days int) {
+func (s *Seat) usesJobSeats() bool {
+	return s.agent.config.Ephemeral || s.agent.inheritsAny(s.licenses)
+}
+
+// requireServer fails soon unless a server responds. A request that has failed stays open, and the agent would carry it
+// out later, although the user was told that nothing has changed. So the first request changes nothing.
+func (s *Seat) requireServer(ctx context.Context, unchanged string) error {
+	err := s.agent.requestAtServer(withTimeLimit(ctx, 0, 0), s.licenses.union(s.borrowed()), false)
+	var text noResponse
+	if errors.As(err, &text) {
+		text.failures += "; " + unchanged
+		return &Error{Code: CodeUnreachable, wrapped: text}
+	}
+	return err
+}
+
+// endBorrowing returns all borrowed licenses, and keeps those of the checkout in use. The result has their tags.
+func (s *Seat) endBorrowing(ctx context.Context) (string, error) {
 	a := s.agent
+	borrowed := a.borrowedAtServer()
+	if len(borrowed) == 0 {
+		return "", nil
+	}
+	tags := strings.Join(borrowed.sortedTags(), ", ")
+	if err := s.requireServer(ctx, tags+" stays borrowed"); err != nil {
+		return "", err
+	}
+	if err := a.requestAtServer(ctx, s.licenses, true); err != nil || len(a.borrowedAtServer()) == 0 {
+		return tags, err
+	}
+	// A server before release 0.7.0 needs two requests. Between them, a waiter can get the seat.
+	kept := s.licenses.filter(func(tag string) bool { return !borrowed.has(tag) })
+	if err := a.Borrow(ctx, 0, kept); err != nil {
+		return "", err
+	}
+	return tags, a.Request(ctx, s.licenses)
+}
+
+// requestAtServer is Request, but it asks the server even if other processes have the licenses.
+func (a *Agent) requestAtServer(ctx context.Context, licenses counts, endsBorrowing bool) error {
+	return a.call(ctx, func() error {
+		return a.withClaim(claim{Kind: claimRequested, Licenses: a.notInherited(licenses)}, func(total counts) error {
+			r := a.authorize(total, nil)
+			r.EndsBorrowing = endsBorrowing
+			return a.carryOut(ctx, r)
+		})
+	})
+}
+
+// borrowedAtServer has a count of 1 for each borrowed license, even if the product has stopped using it: the server may
+// not have got its return.
+func (a *Agent) borrowedAtServer() counts {
+	status := a.Status()
+	borrowed := counts{}
+	for tag, license := range status.Licenses {
+		if license.BorrowedUntil.After(status.Now) {
+			borrowed[tag] = 1
+		}
+	}
+	return borrowed
+}
+
+// borrowDaysOfEnvironment returns nil if the variable is empty.
+func borrowDaysOfEnvironment() (*int, error) {
+	value := strings.TrimSpace(os.Getenv(borrowVariable))
+	if value == "" {
+		return nil, nil
+	}
+	days, err := strconv.Atoi(value)
+	if err != nil || days < 0 || days > maxBorrowDays {
+		return nil, fail(CodeInvalid, "%s: %q is not a number of days from 0 to %d; correct it, or unset it",
+			borrowVariable, value, maxBorrowDays)
+	}
+	return &days, nil
+}
+
+// obeyBorrowVariable runs when the checkout has just got its licenses, and logs the outcome. Only a failed return is an
+// error.
+func (s *Seat) obeyBorrowVariable(ctx context.Context, days int) error {
+	if days > 0 {
+		s.borrowIfPossible(ctx, days)
+		return nil
+	}
+	tags, err := s.endBorrowing(ctx)
+	if err != nil || tags == "" {
+		return err
+	}
+	s.tell(tags + " is no longer borrowed")
+	if !s.Held() {
+		// An older server has given the seat to a waiter.
+		return s.acquireForWork(ctx)
+	}
+	return nil
+}
+
+// borrowIfPossible lets the product work on with its lease after a denial.
+func (s *Seat) borrowIfPossible(ctx context.Context, days int) {
 	switch {
 	case s.borrowed().covers(s.licenses):
-	case a.config.Ephemeral || a.inheritsAny(s.licenses):
-		a.config.Log.Printf("licraft: %s is ignored, because a job cannot borrow", borrowVariable)
+	case s.usesJobSeats():
+		s.tell(borrowVariable + " is ignored, because a job cannot borrow")
 	case s.Status().Pending:
-		a.config.Log.Printf("licraft: %s is ignored, because no server responds", borrowVariable)
+		s.tell(borrowVariable + " is ignored, because no server responds")
 	default:
-		if err := a.Borrow(ctx, days, s.licenses.union(s.borrowed())); err != nil {
-			a.config.Log.Printf("licraft: borrowing has failed: %v", err)
+		if err := s.agent.Borrow(ctx, days, s.licenses.union(s.borrowed())); err != nil {
+			s.tell("borrowing has failed: " + err.Error())
 			return
 		}
 		status := s.Status()
 		for _, tag := range s.licenses.sortedTags() {
-			a.config.Log.Printf("licraft: %s", borrowNotice(status, tag))
+			s.tell(borrowNotice(status, tag))
 		}
 	}
 }
@@ -58,7 +172,7 @@ func borrowNotice(status Status, tag string) string {
 		}
 	}
 	if until := status.Licenses[tag].BorrowedUntil; !until.IsZero() {
-		return tag + " is borrowed until " + until.UTC().Format(time.RFC3339)
+		return tag + " is borrowed until " + dateText(until.UnixMilli())
 	}
 	return tag + " is not borrowed"
 }

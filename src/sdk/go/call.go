@@ -37,16 +37,36 @@ func (a *Agent) perform(ctx context.Context, op operation) error {
 
 // exclusively runs work with both locks of this process.
 func (a *Agent) exclusively(ctx context.Context, work func() error) error {
-	select {
-	case a.calling <- struct{}{}:
-		defer func() { <-a.calling }()
-	case <-ctx.Done():
-		return notStarted(ctx)
+	if err := a.waitForRunningCall(ctx); err != nil {
+		return err
 	}
+	defer func() { <-a.calling }()
 	return a.change(func() error {
 		a.renews = false
 		return work()
 	})
+}
+
+// waitForRunningCall fills Agent.calling. It keeps the time limit, because that call may be waiting for a silent server.
+func (a *Agent) waitForRunningCall(ctx context.Context) error {
+	var look <-chan time.Time
+	if _, isLimited := timeLimitOf(ctx); isLimited {
+		ticker := time.NewTicker(lookForOutageEvery)
+		defer ticker.Stop()
+		look = ticker.C
+	}
+	for {
+		select {
+		case a.calling <- struct{}{}:
+			return nil
+		case <-ctx.Done():
+			return notStarted(ctx)
+		case <-look:
+			if err := a.change(func() error { return a.timedOut(ctx) }); err != nil {
+				return err
+			}
+		}
+	}
 }
 
 func notStarted(ctx context.Context) error {
@@ -72,15 +92,23 @@ const (
 	turnWasLost
 )
 
-// inTurn waits for the turn until the timeout, and then takes it.
+// inTurn waits for the turn until the timeout or the time limit, and then takes it.
 func (a *Agent) inTurn(ctx context.Context, op operation) error {
 	deadline := time.Now().Add(a.timeoutUntil(op.waitsUntil))
-	hasRestarted := false
+	_, isLimited := timeLimitOf(ctx)
+	hasRestarted, hasAwaited := false, false
 	for {
-		reached, err := a.try(op, time.Now().After(deadline))
+		reached, err := a.try(op, time.Now().After(deadline) || a.patienceLeft(ctx) == 0)
 		switch {
 		case reached == finished || op.isOptional:
+			if hasAwaited && err == nil {
+				a.outage = nil // The call may have needed no request of its own.
+			}
 			return err
+		case reached == turnIsBusy && isLimited:
+			// The other process may be waiting for a silent server.
+			a.awaitResponse(0)
+			hasAwaited = true
 		case reached == turnWasLost && hasRestarted:
 			return errTurnLost
 		case reached == turnWasLost:

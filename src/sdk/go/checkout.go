@@ -25,7 +25,7 @@ type Seat struct {
 	comebacks chan comeback
 	patience  time.Duration   // For a lost license.
 	failure   chan error      // Why the last wait for one has failed.
-	told      map[string]bool // The notices in the log.
+	told      map[string]bool // The grace notices in the log.
 
 	stopRenewing context.CancelFunc
 	hasStopped   chan struct{}
@@ -34,12 +34,13 @@ type Seat struct {
 }
 
 // Checkout registers the product if necessary, and gets all of licenses. It waits up to limit for seats and for the
-// server. The product runs as a job if the Config has no Folder, or if the token is for jobs.
+// server, and logs within 2 seconds if no server can be reached. See also Config.ServerWait. The product runs as a job
+// if the token is for jobs.
 //
 // ctx only cancels this call: the licenses are held until Close. If a license is denied, the Error has the code and the
 // cause of the denial, and the other licenses are released. The licenses end after their term and its grace period,
 // unless Config.NoEnforce is set. During the grace period, Config.Log gets the date. If LICRAFT_BORROW is set, it
-// borrows the licenses for that many days.
+// does what Seat.Borrow does with that many days.
 func Checkout(ctx context.Context, config Config, licenses map[string]int64, limit time.Duration) (*Seat, error) {
 	if err := validateCounts(licenses); err != nil {
 		return nil, err
@@ -57,15 +58,16 @@ func Checkout(ctx context.Context, config Config, licenses map[string]int64, lim
 	seat.limit = limit
 	seat.comebacks = make(chan comeback)
 	seat.patience = duration(most(limit.Milliseconds(), agent.config.Timeout.Milliseconds()))
-	if err := seat.acquireForWork(ctx); err != nil {
+	err = seat.acquireForWork(ctx)
+	// A request to borrow cannot wait in the queue, so it comes second.
+	if err == nil && borrowDays != nil {
+		err = seat.obeyBorrowVariable(ctx, *borrowDays)
+	}
+	if err != nil {
 		if unreleased := seat.releaseAndClose(leaveWithin); unreleased != nil {
 			agent.config.Log.Printf("licraft: cannot clean up after the failed checkout: %v", unreleased)
 		}
 		return nil, err
-	}
-	// A request to borrow cannot wait in the queue, so it comes second.
-	if borrowDays > 0 {
-		seat.borrow(ctx, borrowDays)
 	}
 	seat.tellGrace()
 	// While the wrapper lives, it requests its lost seats again, and must not compete with its own job.
@@ -79,26 +81,34 @@ func Checkout(ctx context.Context, config Config, licenses map[string]int64, lim
 }
 
 func openForCheckout(config Config) (*Agent, error) {
+	hasFolder := config.Folder != ""
+	if !hasFolder && !config.Ephemeral {
+		// A job needs no home directory. Any other product gets this error from newAgent.
+		config.Folder, _ = config.defaultFolder()
+	}
 	found, err := config.givenConnection()
 	if err != nil {
 		return nil, err
 	}
-	given := found.own
-	if given != nil && !given.isForJobs && config.Folder == "" {
-		return nil, fail(CodeInvalid, "the token is not for jobs; set Config.Folder, or use a token of `licraft token create --ephemeral`")
+	if found.own != nil {
+		config.Ephemeral = config.Ephemeral || found.own.isForJobs
+	} else if !hasFolder && (config.Folder == "" || !hasState(config.Folder)) {
+		// Inside `licraft agent run`, it uses the seats of that job, and leaves no directory behind.
+		config.Ephemeral = true
 	}
-	config.Ephemeral = config.Ephemeral || config.Folder == "" || given != nil && given.isForJobs
 	return newAgent(config, true)
 }
 
 // Held is false while a license is lost, reclaimed or freed, and after Close. The Seat, or `licraft agent run`, waits
 // for a lost one again, unless it is idle.
-func (s *Seat) Held() bool {
+func (s *Seat) Held() bool { return !s.isClosed() && s.Status().counts().covers(s.licenses) }
+
+func (s *Seat) isClosed() bool {
 	select {
 	case <-s.hasStopped:
-		return false
+		return true
 	default:
-		return s.Status().counts().covers(s.licenses)
+		return false
 	}
 }
 
@@ -108,6 +118,10 @@ func (s *Seat) Ensure(ctx context.Context) error {
 	for begun := time.Now(); ; {
 		// A freed seat can be given up while this waits.
 		if err := s.wake(ctx); err != nil || s.Held() {
+			return err
+		}
+		s.tellOutage()
+		if err := s.agent.outageAfter(time.Since(begun)); err != nil {
 			return err
 		}
 		if time.Since(begun) >= s.patience {
@@ -120,9 +134,20 @@ func (s *Seat) Ensure(ctx context.Context) error {
 			return errClosed
 		case <-ctx.Done():
 			return fail(CodeUnreachable, "the wait has ended: %w", ctx.Err())
-		case <-time.After(200 * time.Millisecond):
+		case <-time.After(lookForOutageEvery):
 		}
 	}
+}
+
+// outageAfter is the error for a caller who has waited for a lost seat, if that is too long without a server.
+func (a *Agent) outageAfter(waited time.Duration) error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	limit := a.config.ServerWait
+	if !a.outage.isReported() || waited < limit || time.Since(a.outage.since) < limit {
+		return nil
+	}
+	return a.unreachable(limit)
 }
 
 func (s *Seat) clearFailure() {
@@ -149,13 +174,14 @@ func (s *Seat) Close() error {
 	return s.closeResult
 }
 
-// borrowed licenses must work offline, and a checkout never returns them.
+// borrowed licenses must work offline, and outlast the checkout.
 func (s *Seat) borrowed() counts {
 	status := s.Status()
 	return status.counts().filter(func(tag string) bool { return !status.Licenses[tag].BorrowedUntil.IsZero() })
 }
 
-func (s *Seat) acquire(ctx context.Context, limit time.Duration) error {
+// acquire waits up to limit, but only up to serverWait for a silent server.
+func (s *Seat) acquire(ctx context.Context, limit, serverWait time.Duration) error {
 	a := s.agent
 	if s.borrowed().covers(s.licenses) {
 		return a.change(func() error {
@@ -164,6 +190,9 @@ func (s *Seat) acquire(ctx context.Context, limit time.Duration) error {
 			return nil
 		})
 	}
+	ctx = withTimeLimit(ctx, limit, serverWait)
+	stopWatching := s.watchOutage()
+	defer stopWatching()
 	begun := time.Now()
 	left := func() time.Duration { return limit - time.Since(begun) }
 	for pause := second; ; pause = least(2*pause, 10*second) {
@@ -186,7 +215,9 @@ func (s *Seat) acquire(ctx context.Context, limit time.Duration) error {
 		case !isTemporary || limit <= 0 || left() <= 0:
 			return err
 		}
-		sleep(ctx, duration(least(pause/2+upTo(pause/2), left().Milliseconds())))
+		if err := a.sleepWhilePatient(ctx, least(pause/2+upTo(pause/2), left().Milliseconds())); err != nil {
+			return err
+		}
 	}
 }
 
@@ -200,7 +231,7 @@ func (s *Seat) register(ctx context.Context) error {
 		return a.allSkipped
 	}
 	if token == "" {
-		return fail(CodeInvalid, "the product is not registered; set %s to the connection string that `licraft token create` prints", ConnectionVariable)
+		return errUnconnected
 	}
 	if a.config.Ephemeral {
 		return a.prepareRegistration(ctx, token)
@@ -232,22 +263,9 @@ func (s *Seat) verdict() error {
 		return nil
 	}
 	if denial := s.denial(status); denial != nil {
-		code := denial.Code
-		if code == "queued" {
-			code = "not-enough-licenses"
-		}
-		denied := fail(code, "%s is denied (%s): %s", denial.Tag, code, denial.Detail)
-		denied.Signed = true
-		denied.Cause = s.agent.checkoutCause(denial.Tag, denial.Cause)
-		return denied
+		return s.denied(*denial)
 	}
-	license := status.Licenses[missing[0]]
-	if license.Stopped != "" {
-		stopped := fail(CodeNotGranted, "%s is denied: %s", missing[0], license.Stopped)
-		stopped.Cause = s.agent.checkoutCause(missing[0], "")
-		return stopped
-	}
-	return fail(CodeNotGranted, "%s is denied: its count is %d", missing[0], license.Count)
+	return s.notGranted(status, missing[0])
 }
 
 // renew is Run, but can also wait for lost licenses.
@@ -265,7 +283,7 @@ func (s *Seat) renew(ctx context.Context, rejoins func() bool) {
 		wasFreed := a.hasFreedSeats()
 		if !rejoins() || isHeld || isIdle || len(reclaimed) > 0 || time.Now().Before(rejoinAt) {
 			err = a.maintain(ctx, a.waitFor)
-		} else if err = s.acquire(ctx, duration(never)); err != nil && !a.hasFreedSeats() {
+		} else if err = s.acquire(ctx, duration(never), duration(never)); err != nil && !a.hasFreedSeats() {
 			rejoinAt = time.Now().Add(rejoinAfter)
 			s.clearFailure()
 			s.failure <- err
@@ -284,22 +302,13 @@ func (s *Seat) renew(ctx context.Context, rejoins func() bool) {
 	}
 }
 
-// sleepOrComeBack is sleepUntilDue, but also serves Ensure.
+// sleepOrComeBack sleeps until work may be due, and serves Ensure meanwhile.
 func (s *Seat) sleepOrComeBack(ctx context.Context) {
 	select {
 	case request := <-s.comebacks:
 		request.result <- s.comeBack(ctx, request)
-	case <-time.After(duration(least(s.agent.Due().Milliseconds(), second))):
+	case <-time.After(duration(s.agent.nextLook())):
 	case <-ctx.Done():
-	}
-}
-
-func (s *Seat) tellGrace() {
-	for _, notice := range s.agent.graceNotices(s.licenses) {
-		if !s.told[notice] {
-			s.told[notice] = true
-			s.agent.config.Log.Printf("licraft: %s", notice)
-		}
 	}
 }
 
@@ -322,6 +331,17 @@ func (s *Seat) releaseAndClose(timeout time.Duration) error {
 }
 
 func (s *Seat) release(ctx context.Context) error {
+	if holdsAny := !s.borrowed().covers(s.Status().counts()); holdsAny {
+		return s.giveBack(ctx)
+	}
+	// Only a response that got lost can have granted a seat, and its lease ends it. That is not worth a wait.
+	if err := s.giveBack(briefly(ctx)); isPermanent(err) {
+		return err
+	}
+	return nil
+}
+
+func (s *Seat) giveBack(ctx context.Context) error {
 	switch {
 	case s.agent.mayHaveUnknownSeats():
 		return s.agent.Deregister(ctx)

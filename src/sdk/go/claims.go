@@ -76,6 +76,18 @@ func (a *Agent) totalWith(own counts) counts {
 	return total
 }
 
+// checkReturn fails if r borrows for 0 days, but the product would keep a borrowed license for other processes.
+func (a *Agent) checkReturn(r *request) error {
+	if r.BorrowDays == nil || *r.BorrowDays != 0 {
+		return nil
+	}
+	if stays := a.totalWith(r.Licenses).intersection(a.borrowed()).missing(r.Licenses); len(stays) > 0 {
+		const why = "another process of the product is using it; return it there, or close that process first"
+		return fail(CodeInvalid, "%s stays borrowed: %s", stays.sortedTags()[0], why)
+	}
+	return nil
+}
+
 // totalAfterReturn is what the product needs if this process stops, and keeps only kept.
 func (a *Agent) totalAfterReturn(kept counts) counts {
 	total := a.totalWith(kept).union(a.borrowed())

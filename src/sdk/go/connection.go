@@ -12,6 +12,9 @@ import (
 // ConnectionVariable is the environment variable with the default of Config.Connection.
 const ConnectionVariable = "LICRAFT_CONNECTION"
 
+var errUnconnected = fail(CodeInvalid, "%w is set: ask your license administrator for one, and enter it in the product or set %s",
+	ErrNoConnection, ConnectionVariable)
+
 var hostAndPort = regexp.MustCompile(`^[-\w.:\[\]]+$`)
 
 // connection is a parsed licraft://TOKEN@HOST:PORT/sha256:HEX. Hosts and fingerprints can be lists with commas.

@@ -111,6 +111,10 @@ func skippedError(code string, skipped []string, knowsVendor bool) error {
 	if knowsVendor {
 		variables += " or " + ConnectionVariable + "_<NAME>"
 	}
-	return fail(code, "no connection string is for this product (%s); set %s to the string that `licraft token create` "+
+	text := fmt.Sprintf("is for this product (%s); set %s to the string that `licraft token create` "+
 		"prints for an account of this product's vendor", strings.Join(skipped, ", "), variables)
+	if code != CodeInvalid {
+		return fail(code, "no connection string %s", text)
+	}
+	return fail(code, "%w %s", ErrNoConnection, text)
 }

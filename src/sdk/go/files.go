@@ -82,6 +82,9 @@ func (a *Agent) beginByFile(r request) (*request, error) {
 	if r.Type != "authorize" {
 		return &r, a.begin(&r)
 	}
+	if err := a.checkReturn(&r); err != nil {
+		return nil, err
+	}
 	return &r, a.withClaim(claim{Kind: claimRequested, Licenses: r.Licenses}, func(total counts) error {
 		r.Licenses = total
 		return a.begin(&r)

@@ -21,6 +21,7 @@ type names struct {
 	choosesUser bool   // Otherwise the process goes on with the login name of its directory.
 	sendsHost   bool   // In each request for licenses, because a directory can move.
 	label       string // The configured one, or the default.
+	machine     string // See describeMachine. Only its hash is sent.
 }
 
 func (a *Agent) findNames(isCheckout bool) error {
@@ -48,6 +49,7 @@ func (a *Agent) findNames(isCheckout bool) error {
 			c.HostName = host
 		}
 	}
+	a.machine = describeMachine(c.NoHostName)
 	return a.findLabel()
 }
 

@@ -104,7 +104,8 @@ func (s *Seat) comeBack(renewing context.Context, request comeback) error {
 // may have a freed seat again, and the server denies that seat until it has been released.
 func (s *Seat) acquireForWork(ctx context.Context) error {
 	begun := time.Now()
-	if err := s.acquire(ctx, s.limit); details(err).Code != codeSeatFreed {
+	serverWait := s.agent.config.ServerWait
+	if err := s.acquire(ctx, s.limit, serverWait); details(err).Code != codeSeatFreed {
 		return err
 	}
 	missing := s.licenses.missing(s.Status().counts())
@@ -116,7 +117,7 @@ func (s *Seat) acquireForWork(ctx context.Context) error {
 	for released := time.Now(); ctx.Err() == nil && isFreed() && time.Since(released) < othersGiveUpWithin; {
 		sleep(ctx, lookForSeatsEvery)
 	}
-	return s.acquire(ctx, s.limit-time.Since(begun))
+	return s.acquire(ctx, s.limit-time.Since(begun), serverWait)
 }
 
 // freedSeats are those that this process wants, and that the server denies until the product has released them.

@@ -40,14 +40,12 @@ func (a *Agent) Run(ctx context.Context) {
 		} else if err != nil {
 			a.config.Log.Printf("licraft: %v", err)
 		}
-		a.sleepUntilDue(ctx)
+		sleep(ctx, duration(a.nextLook()))
 	}
 }
 
-func (a *Agent) sleepUntilDue(ctx context.Context) {
-	// Timers stop in sleep, and other calls change the plan. So look again each second.
-	sleep(ctx, duration(least(a.Due().Milliseconds(), second)))
-}
+// nextLook is Due in milliseconds, but at most a second: timers stop in sleep, and other calls change the plan.
+func (a *Agent) nextLook() int64 { return least(a.Due().Milliseconds(), second) }
 
 // Maintain does what is due, for products that do not use Run. Call it when Due says so.
 // An earlier call cuts the pause after a failure short.

@@ -152,6 +152,9 @@ func (a *Agent) payload(r *request) object {
 		if valid := a.validSeats(); len(valid) > 0 {
 			p["seats"] = countList(valid)
 		}
+		if r.EndsBorrowing {
+			p["end_borrowing"] = true
+		}
 		if r.BorrowDays != nil {
 			p["borrow_days"], p["must_understand"] = *r.BorrowDays, []string{"borrow"}
 		} else if p["wait"] != nil {
@@ -166,6 +169,7 @@ func (a *Agent) addWish(p object, r *request) {
 	p["licenses"] = countList(r.Licenses)
 	p.optional("user", r.User)
 	p.optional("label", r.Label)
+	p.optional("machine", a.machineHash())
 	if a.withdrawsHost() {
 		p["host"] = ""
 	} else if a.sendsHost {

@@ -21,7 +21,7 @@ type proxyChoice struct {
 	exceptions []string
 }
 
-// chooseProxy ignores HTTPS_PROXY: it usually leads to the internet, and the license server is in the local network.
+// chooseProxy reads the proxy that is meant for licraft. For HTTPS_PROXY, see companyProxy.
 func chooseProxy(setting string) (proxyChoice, error) {
 	if setting != "" {
 		address, err := parseProxy("Config.Proxy", setting)
@@ -31,16 +31,20 @@ func chooseProxy(setting string) (proxyChoice, error) {
 	if text == "" {
 		return proxyChoice{}, nil
 	}
-	// After an unescaped "/" in a password, the start of the login would be taken for the host.
-	if _, rest, _ := strings.Cut(strings.TrimRight(text, "/"), "://"); strings.ContainsAny(rest, "/?#") {
-		return proxyChoice{}, wrongProxy(proxyVariable)
-	}
-	address, err := parseProxy(proxyVariable, text)
+	address, err := parseProxyVariable(proxyVariable, text)
 	if err != nil {
 		return proxyChoice{}, err
 	}
 	exceptions, err := proxyExceptions()
 	return proxyChoice{address, exceptions}, err
+}
+
+func parseProxyVariable(name, text string) (*url.URL, error) {
+	// After an unescaped "/" in a password, the start of the login would be taken for the host.
+	if _, rest, _ := strings.Cut(strings.TrimRight(text, "/"), "://"); strings.ContainsAny(rest, "/?#") {
+		return nil, wrongProxy(name)
+	}
+	return parseProxy(name, text)
 }
 
 func parseProxy(source, text string) (*url.URL, error) {
@@ -61,14 +65,20 @@ func proxyExceptions() (names []string, err error) {
 		if entry = strings.TrimSpace(entry); entry == "" {
 			continue
 		}
-		name := strings.Trim(strings.TrimPrefix(entry, "*."), ".[]")
-		if !hostOrDomain.MatchString(name) && !subnet(name).IsValid() {
+		name, isValid := parseException(entry)
+		if !isValid {
 			const advice = "write hosts, domains and subnets such as 10.0.0.0/8, with commas between them and without ports"
 			return nil, fail(CodeInvalid, "%s has a wrong form; %s", noProxyVariable, advice)
 		}
-		names = append(names, strings.ToLower(name))
+		names = append(names, name)
 	}
 	return names, nil
+}
+
+// parseException reads an entry of LICRAFT_NO_PROXY or NO_PROXY.
+func parseException(entry string) (name string, isValid bool) {
+	name = strings.ToLower(strings.Trim(strings.TrimPrefix(entry, "*."), ".[]"))
+	return name, hostOrDomain.MatchString(name) || subnet(name).IsValid()
 }
 
 // subnet reads a subnet or a single address. For anything else, the result is not valid and contains nothing.
@@ -82,13 +92,21 @@ func subnet(text string) netip.Prefix {
 	return netip.Prefix{}
 }
 
-// forHost is nil for a direct connection. It resolves no name: often only the proxy can do that.
+// forHost is nil for a direct connection.
 func (p proxyChoice) forHost(host string) *url.URL {
-	dotted := "." + strings.ToLower(strings.TrimRight(host, "."))
-	for _, name := range p.exceptions {
-		if name == "*" || strings.HasSuffix(dotted, "."+name) || subnet(name).Contains(subnet(host).Addr()) {
-			return nil
-		}
+	if isException(host, p.exceptions) {
+		return nil
 	}
 	return p.address
+}
+
+// isException resolves no name: often only the proxy can do that.
+func isException(host string, exceptions []string) bool {
+	dotted := "." + strings.ToLower(strings.TrimRight(host, "."))
+	for _, name := range exceptions {
+		if name == "*" || strings.HasSuffix(dotted, "."+name) || subnet(name).Contains(subnet(host).Addr()) {
+			return true
+		}
+	}
+	return false
 }

@@ -24,6 +24,9 @@ func (a *Agent) Register(ctx context.Context, token string) error {
 	if a.allSkipped != nil && (r.Token == "" || len(a.config.URLs) == 0) {
 		return a.allSkipped
 	}
+	if r.Token == "" && len(a.config.URLs) == 0 {
+		return errUnconnected
+	}
 	return a.submit(ctx, r, func() bool {
 		open := a.state.pending()
 		isSettled := open == nil || answerTypes[open.Type] == "authorized"
@@ -67,13 +70,16 @@ func (a *Agent) request(ctx context.Context, licenses counts, waitsUntil int64) 
 }
 
 // Borrow is Request for use without a network. With 0 days, it only gives licenses back.
-// It also borrows what the other processes have requested.
+// It also borrows what the other processes have requested, and fails if it would give back what they use.
 func (a *Agent) Borrow(ctx context.Context, days int, licenses map[string]int64) error {
 	r := a.authorize(licenses, &days)
 	if err := r.validate(); err != nil {
 		return err
 	}
 	return a.call(ctx, func() error {
+		if err := a.checkReturn(r); err != nil {
+			return err
+		}
 		return a.withClaim(claim{Kind: claimRequested, Licenses: r.Licenses}, func(total counts) error {
 			return a.carryOut(ctx, a.authorize(total, &days))
 		})
@@ -237,6 +243,10 @@ func (a *Agent) begin(r *request) error {
 	}
 	if r.Type == "deregister" || r.Type == "authorize" {
 		a.stopUsingLimited(r.Licenses)
+	}
+	if r.EndsBorrowing {
+		// If the response is lost, the server counts a lease, and frees it when it is not renewed.
+		a.stopUsing(a.validSeats())
 	}
 	if r.Returns {
 		s.Wanted = s.wish()

@@ -106,6 +106,9 @@ func (a *Agent) attemptRenewal(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if a.queue.Waits {
+		a.awaitResponse(heldPoll)
+	}
 	if body, err = a.post(ctx, body); err != nil {
 		return err
 	}
@@ -126,6 +129,7 @@ func (a *Agent) attemptRenewal(ctx context.Context) error {
 	case a.passesOver(ans.whereabouts):
 		return errOldData
 	}
+	a.outage = nil
 	a.startLeases(sent)
 	a.noteReclaims(ans.Reclaim, sent)
 	a.stillWaits(ans.Place, ans.Pause)

@@ -91,7 +91,7 @@ func (a *Agent) tryToJoin(mutexFailure error, isStart bool) {
 		// A restored directory can have leases of seats that are free.
 		a.seats = seats{leases: a.seats.leases, abandoned: len(a.seats.leases) > 0}
 		a.queue = queue{}
-		a.outage = ""
+		a.outage = nil
 		a.adoptLoginName()
 	}
 	if isAlone || a.seen.state == nil {
@@ -173,7 +173,7 @@ func (a *Agent) loadLeases() error {
 		return err
 	}
 	a.queue = file.Queue
-	a.outage = file.Outage
+	a.followOutage(file.Outage)
 	if !a.userChanged() {
 		a.seats = seats{leases: file.Leases, abandoned: file.Abandoned, start: file.Start, counter: file.Counter}
 		a.seats.reclaims = file.Reclaims
@@ -200,7 +200,7 @@ func (a *Agent) isOfThisBoot(file leasesFile) bool {
 func (a *Agent) publishLeases() {
 	current := sharedLeases{
 		Leases: a.seats.leases, Abandoned: a.seats.abandoned, Start: a.seats.start, Counter: a.seats.counter,
-		KeyHash: digest(a.seats.key), Queue: a.queue, Outage: a.outage, Reclaims: a.seats.reclaims,
+		KeyHash: digest(a.seats.key), Queue: a.queue, Outage: a.outage.knownFailures(), Reclaims: a.seats.reclaims,
 	}
 	if a.slot == nil || reflect.DeepEqual(current, a.seen.leases) {
 		return

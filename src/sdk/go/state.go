@@ -31,6 +31,8 @@ type state struct {
 	Login       string            `json:",omitempty"` // The user of the processes that have none configured.
 	// No process has had a host name to send, so the server has none to forget. Older agents have not recorded this.
 	NeverHadHost bool `json:",omitempty"`
+	// The serial number is a setting. Older agents have not recorded this.
+	HasOwnSN bool `json:",omitempty"`
 }
 
 // registration is all that ends with the instance.
@@ -74,6 +76,7 @@ type request struct {
 	ByFile         bool
 	Waits          bool  `json:",omitempty"` // Also in repeats after the limit, which would otherwise cause overage.
 	Returns        bool  // It gives the seats back, but the product still wants them.
+	EndsBorrowing  bool  `json:",omitempty"` // The borrowed licenses become ordinary ones.
 	UseUntilBefore int64 // Holds again if the request is refused.
 
 	carried    *request // Of one attempt of a job's registration: the request for licenses that it carries.
@@ -104,7 +107,7 @@ func (a *Agent) statePath() string { return a.path(stateFile) }
 func (a *Agent) openState() (err error) {
 	a.state = state{Version: stateVersion, UDI: Device{PID: a.config.PID, SN: a.config.SN}, NeverHadHost: true}
 	if a.config.SN == "" {
-		serial, err := random(8)
+		serial, err := random(defaultSNBytes)
 		if err != nil {
 			return err
 		}
@@ -182,6 +185,7 @@ func (a *Agent) save() {
 	a.storedTime = a.tick()
 	a.storeAt = a.uptime + 25*minute
 	a.state.Release = a.sharedRelease()
+	a.state.HasOwnSN = a.hasOwnSN()
 	if a.config.HostName != "" {
 		a.state.NeverHadHost = false
 	}

@@ -33,6 +33,7 @@ type Status struct {
 	ReadsOnly      bool   // This agent does not renew: another one cannot share the folder, or the folder is read-only.
 	Place          int64  // While this process waits for seats: the place in the queue, from 1.
 	Waiting        bool   // The wait of Queue goes on. Unlike Place, this is also set in an outage.
+	Outage         string // While no server responds: since when, what that means for the product, and which servers were tried.
 }
 
 func (s Status) counts() counts {
@@ -172,6 +173,7 @@ func (a *Agent) Status() Status {
 	}
 	a.hideReclaimed(&status)
 	a.addInherited(&status)
+	status.Outage = a.outageLine(status.counts())
 	return status
 }
 

@@ -2,8 +2,12 @@ package licraft
 
 import (
 	"encoding/binary"
+	"encoding/hex"
+	"os"
+	"path/filepath"
 	"syscall"
 	"time"
+	"unsafe"
 )
 
 // sinceBoot uses the date of the boot. The kernel moves that date when someone sets the clock.
@@ -26,3 +30,16 @@ func bootID() string {
 	}
 	return id
 }
+
+// machineID is the hardware UUID. It is empty if the system does not tell.
+func machineID() string {
+	var uuid [16]byte
+	wait := syscall.Timespec{Sec: 1}
+	if _, _, errno := syscall.Syscall(syscall.SYS_GETHOSTUUID, uintptr(unsafe.Pointer(&uuid)), uintptr(unsafe.Pointer(&wait)), 0); errno != 0 {
+		return ""
+	}
+	return hex.EncodeToString(uuid[:])
+}
+
+// stateHome is where programs keep a user's state. It is no absolute path if the user has no home directory.
+func stateHome() string { return filepath.Join(os.Getenv("HOME"), "Library", "Application Support") }

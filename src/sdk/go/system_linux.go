@@ -3,6 +3,7 @@ package licraft
 import (
 	"bytes"
 	"os"
+	"path/filepath"
 	"syscall"
 	"time"
 	"unsafe"
@@ -25,4 +26,22 @@ func bootID() string {
 		return ""
 	}
 	return string(bytes.TrimSpace(id))
+}
+
+// machineID is the one that the system got at its installation. A container may have none.
+func machineID() string {
+	for _, path := range []string{"/etc/machine-id", "/var/lib/dbus/machine-id"} {
+		if id, err := os.ReadFile(path); err == nil {
+			return string(id)
+		}
+	}
+	return ""
+}
+
+// stateHome is where programs keep a user's state. It is no absolute path if the user has no home directory.
+func stateHome() string {
+	if chosen := os.Getenv("XDG_STATE_HOME"); filepath.IsAbs(chosen) {
+		return chosen
+	}
+	return filepath.Join(os.Getenv("HOME"), ".local", "state")
 }

@@ -67,6 +67,28 @@ func loginName() string {
 	return ""
 }
 
+// machineID is the one that Windows got at its installation. It is empty if the system does not tell.
+func machineID() string {
+	var key syscall.Handle
+	// A 32-bit product would otherwise see another key, which lacks the value.
+	const access = syscall.KEY_QUERY_VALUE | syscall.KEY_WOW64_64KEY
+	if syscall.RegOpenKeyEx(syscall.HKEY_LOCAL_MACHINE, syscall.StringToUTF16Ptr(`SOFTWARE\Microsoft\Cryptography`), 0, access, &key) != nil {
+		return ""
+	}
+	defer syscall.RegCloseKey(key)
+	var text [128]uint16
+	var kind uint32
+	size := uint32(unsafe.Sizeof(text))
+	err := syscall.RegQueryValueEx(key, syscall.StringToUTF16Ptr("MachineGuid"), nil, &kind, (*byte)(unsafe.Pointer(&text)), &size)
+	if err != nil || kind != syscall.REG_SZ {
+		return ""
+	}
+	return syscall.UTF16ToString(text[:])
+}
+
+// stateHome is where programs keep a user's state, or empty. A roaming profile does not copy it to other machines.
+func stateHome() string { return os.Getenv("LOCALAPPDATA") }
+
 // extended adds the prefix \\?\, without which Windows refuses more than 259 characters.
 func extended(path string) (string, error) {
 	// After the prefix, Windows resolves neither / nor "..". This call does.

@@ -6,8 +6,12 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"io"
 	"net"
 	"net/http/httptrace"
+	"net/netip"
+	"net/url"
+	"os"
 	"sync"
 	"time"
 )
@@ -19,68 +23,95 @@ const (
 	firstTry = 400 * time.Millisecond
 	// Before its response to CONNECT, a proxy looks up the server and connects to it.
 	tunnelSilence = 4 * time.Second
+	// How long a server holds the renewal of a waiter.
+	heldPoll = time.Second
 )
 
-var errSilent = errors.New("it did not answer in time")
+var errSilent = errors.New("no answer in time")
+
+// plainly words an error of the network for a user. It drops the local port, which differs with each attempt.
+func plainly(err error) error {
+	switch cause := err.(type) {
+	case *net.OpError:
+		// The text of a TLS alert needs its prefix.
+		if cause.Addr != nil || cause.Op == "dial" {
+			return plainly(cause.Err)
+		}
+	case *os.SyscallError:
+		return cause.Err
+	}
+	switch err {
+	case os.ErrDeadlineExceeded:
+		return errSilent
+	case io.EOF, io.ErrUnexpectedEOF:
+		return errors.New("the connection was closed")
+	}
+	return err
+}
 
 // link is a TCP connection that limits each read until its first request, and measures the round trip.
 type link struct {
 	net.Conn
-	dialedAt time.Time
-
-	mu          sync.Mutex
-	isTunneling bool      // The next bytes are the response to CONNECT.
+	proxy       *url.URL // Nil for a direct connection.
+	dialedAt    time.Time
 	connectedAt time.Time // The start of the TLS handshake.
-	isReady     bool
-	roundTrip   time.Duration
+
+	mu        sync.Mutex
+	isReady   bool
+	roundTrip time.Duration
 }
 
-func dial(ctx context.Context, address string, limit time.Duration, isProxy bool) (net.Conn, error) {
+// dial also returns the addresses that the name has, even if none of them responds.
+func dial(ctx context.Context, address string, limit time.Duration) (*link, []netip.Addr, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	timer := time.AfterFunc(silence, cancel)
 	defer timer.Stop()
-	// The lookup of a name has a timeout of its own.
-	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{ConnectStart: func(_, _ string) { timer.Reset(limit) }})
+	var resolved []netip.Addr
+	var isLookingUp bool
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+		DNSDone: func(lookup httptrace.DNSDoneInfo) {
+			isLookingUp = lookup.Err != nil
+			for _, found := range lookup.Addrs {
+				ip, _ := netip.AddrFromSlice(found.IP)
+				resolved = append(resolved, ip)
+			}
+		},
+		// The lookup of a name has a timeout of its own.
+		ConnectStart: func(_, _ string) { timer.Reset(limit) },
+	})
 	begun := time.Now()
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
-	if err != nil && ctx.Err() != nil {
-		return nil, errSilent
-	} else if err != nil {
-		return nil, err
+	switch {
+	case err == nil:
+		return &link{Conn: conn, dialedAt: begun, connectedAt: time.Now()}, resolved, nil
+	case ctx.Err() == nil:
+		return nil, resolved, plainly(err)
+	case isLookingUp:
+		return nil, nil, errors.New("no name server answers")
 	}
-	return &link{Conn: conn, dialedAt: begun, connectedAt: time.Now(), isTunneling: isProxy}, nil
+	return nil, resolved, errSilent
 }
 
 func (l *link) Read(buffer []byte) (int, error) {
 	if err := l.limitRead(); err != nil {
 		return 0, err
 	}
-	count, err := l.Conn.Read(buffer)
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.isTunneling {
-		l.isTunneling = false
-		l.connectedAt = time.Now()
-	}
-	return count, err
+	return l.Conn.Read(buffer)
 }
 
 func (l *link) limitRead() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	switch {
-	case l.isReady:
+	if l.isReady {
 		return nil
-	case l.isTunneling:
-		return l.SetReadDeadline(time.Now().Add(tunnelSilence))
 	}
 	return l.SetReadDeadline(time.Now().Add(silence))
 }
 
 // beginRequest returns the timeout for the first byte of the response. The server holds a waiter's renewal for a second,
 // and the round trip comes on top.
-func (l *link) beginRequest() (time.Duration, error) {
+func (l *link) beginRequest() time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !l.isReady {
@@ -91,16 +122,15 @@ func (l *link) beginRequest() (time.Duration, error) {
 		l.roundTrip = duration(least(faster, silence.Milliseconds()))
 	}
 	// net/http also reads while the connection is idle.
-	return silence + l.roundTrip, l.SetReadDeadline(time.Time{})
+	if err := l.SetReadDeadline(time.Time{}); err != nil {
+		return attemptTimeout // The connection is closed. net/http reports that, or opens another.
+	}
+	return silence + l.roundTrip
 }
 
-// limitResponse sets timer to the timeout for the response, as soon as the request has a connection.
-func limitResponse(ctx context.Context, timer *time.Timer) context.Context {
-	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(got httptrace.GotConnInfo) {
-		limit, err := got.Conn.(*tls.Conn).NetConn().(*link).beginRequest()
-		if err != nil {
-			limit = attemptTimeout // The connection is closed. net/http reports that, or opens another.
-		}
-		timer.Reset(limit)
+// onConnection calls got as soon as a request has a connection.
+func onConnection(ctx context.Context, got func(*link)) context.Context {
+	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(info httptrace.GotConnInfo) {
+		got(info.Conn.(*tls.Conn).NetConn().(*link))
 	}})
 }

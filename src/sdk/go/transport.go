@@ -16,6 +16,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+	"unicode"
 )
 
 const maxAnswer = 4 << 20
@@ -23,7 +24,9 @@ const maxAnswer = 4 << 20
 // server is one address.
 type server struct {
 	url, host string
+	address   string // The host and the port, as the URL has them.
 	proxy     *url.URL
+	fallback  atomic.Pointer[url.URL] // The company's proxy, since it has led here when the direct way has not.
 	kept      *pool
 	hasOthers atomic.Bool // Other addresses have not been tried yet, so a connection may not take long.
 }
@@ -72,7 +75,7 @@ func (a *Agent) chooseServer() error {
 		if err != nil {
 			return err
 		}
-		s := &server{url: urls[0], host: address.Hostname(), proxy: a.proxy.forHost(address.Hostname())}
+		s := &server{url: urls[0], host: address.Hostname(), address: address.Host, proxy: a.proxy.forHost(address.Hostname())}
 		s.kept = a.newPool(s, false)
 		a.servers[s.url] = s
 	}
@@ -97,16 +100,16 @@ func (a *Agent) newPool(s *server, isForTime bool) *pool {
 		a.mu.Unlock()
 		return trusted.verifyTLS(s.host, chain, at)
 	}
+	way := route{a, s, verify}
 	p.Transport = &http.Transport{
-		Proxy: http.ProxyURL(s.proxy), DisableCompression: true, TLSHandshakeTimeout: attemptTimeout,
-		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
-			if s.proxy == nil && s.hasOthers.Load() {
-				return dial(ctx, address, firstTry, false)
+		DisableCompression: true,
+		DialTLSContext: func(ctx context.Context, _, address string) (net.Conn, error) {
+			conn, err := way.connect(ctx, address)
+			if err != nil {
+				return nil, err
 			}
-			return dial(ctx, address, silence, s.proxy != nil)
+			return conn, nil
 		},
-		// The usual check knows no fingerprints, so verify takes its place.
-		TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: true, VerifyConnection: verify},
 	}
 	return p
 }
@@ -117,23 +120,53 @@ func (a *Agent) replacePool(s *server, isForTime bool) {
 }
 
 func (trusted anchors) verifyTLS(host string, chain []*x509.Certificate, at int64) error {
+	// The issuer comes first, because the certificate of a portal also has another name.
+	_, chainFailure := trusted.path(chain, at, x509.ExtKeyUsageServerAuth)
+	if errors.Is(chainFailure, errAuthority) {
+		return foreignCertificate{issuerName(chain[0]), host}
+	}
 	err := chain[0].VerifyHostname(host)
-	if err == nil {
-		_, err = trusted.path(chain, at, x509.ExtKeyUsageServerAuth)
+	if err != nil {
+		return fail(CodeUntrusted, "the TLS certificate is wrong: %w; check the address", err)
 	}
-	if err == nil || errors.Is(err, errDates) {
-		return err
+	return chainFailure
+}
+
+// foreignCertificate is the error for a TLS certificate that no trusted CA has issued.
+type foreignCertificate struct{ issuer, host string }
+
+func (f foreignCertificate) Error() string {
+	return fmt.Sprintf(`its certificate was issued by "%s", and not by the CA in the connection string. `+
+		"Log in if this network has a portal. If it inspects TLS, ask the network team to exempt %s. "+
+		"If the server was replaced, ask for its connection string", f.issuer, f.host)
+}
+
+// issuerName is cut to one short line, because a stranger has chosen it.
+func issuerName(certificate *x509.Certificate) string {
+	name := certificate.Issuer.CommonName
+	if name == "" && len(certificate.Issuer.Organization) > 0 {
+		name = certificate.Issuer.Organization[0]
 	}
-	return fail(CodeUntrusted, "the TLS certificate is wrong: %w; check the address and the CA", err)
+	var letters []rune
+	for _, letter := range name {
+		if !unicode.IsControl(letter) && len(letters) < maxTag {
+			letters = append(letters, letter)
+		}
+	}
+	return string(letters)
 }
 
 // fetch is one HTTP exchange. It follows no redirect.
-func fetch(ctx context.Context, via *http.Transport, address string, body []byte) (*http.Response, []byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
+func fetch(ctx context.Context, via *http.Transport, address string, body []byte, limit time.Duration) (*http.Response, []byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	waiting := time.AfterFunc(attemptTimeout, cancel)
+	waiting := time.AfterFunc(limit, cancel)
 	defer waiting.Stop()
-	ctx = limitResponse(ctx, waiting)
+	var proxy atomic.Pointer[url.URL]
+	ctx = onConnection(ctx, func(l *link) {
+		proxy.Store(l.proxy)
+		waiting.Reset(l.beginRequest())
+	})
 	post, err := http.NewRequestWithContext(ctx, http.MethodPost, address, bytes.NewReader(body))
 	if err != nil {
 		return nil, nil, err
@@ -141,30 +174,33 @@ func fetch(ctx context.Context, via *http.Transport, address string, body []byte
 	post.Header.Set("Content-Type", "application/jose+json")
 	response, err := via.RoundTrip(post)
 	waiting.Stop()
-	if err != nil && ctx.Err() != nil {
-		return nil, nil, errSilent
-	} else if err != nil && strings.EqualFold(err.Error(), http.StatusText(http.StatusProxyAuthRequired)) {
-		// Of a refused CONNECT, Go 1.19 tells only the text of the status.
-		return nil, nil, fail(CodeUntrusted, "the proxy needs a valid name and password; write http://NAME:PASSWORD@HOST:PORT")
-	} else if err != nil {
-		return nil, nil, err
+	var data []byte
+	if err == nil {
+		defer response.Body.Close()
+		data, err = io.ReadAll(io.LimitReader(response.Body, maxAnswer))
 	}
-	defer response.Body.Close()
-	data, err := io.ReadAll(io.LimitReader(response.Body, maxAnswer))
-	return response, data, err
+	if err != nil && ctx.Err() != nil {
+		err = errSilent
+	}
+	return response, data, through(proxy.Load(), plainly(err))
 }
 
 // post returns the body of a signed answer. An unsigned problem is an Error.
 func (a *Agent) post(ctx context.Context, body []byte) ([]byte, error) {
 	address, via := a.server.url, a.server.kept.Transport
+	a.awaitResponse(0)
+	limit := a.attemptLimit(ctx)
 	var response *http.Response
 	var data []byte
 	var err error
-	if lost := a.blocking(func() { response, data, err = fetch(ctx, via, address, body) }); lost != nil {
+	if lost := a.blocking(func() { response, data, err = fetch(ctx, via, address, body, limit) }); lost != nil {
 		return nil, lost
 	}
 	if err != nil {
 		return nil, err
+	}
+	if response.StatusCode < 500 {
+		a.direct.failsSince = nil
 	}
 	kind, _, _ := strings.Cut(strings.ToLower(response.Header.Get("Content-Type")), ";")
 	if kind = strings.TrimSpace(kind); kind == "application/jose+json" {
@@ -182,6 +218,7 @@ func (a *Agent) post(ctx context.Context, body []byte) ([]byte, error) {
 	a.tick()
 	a.quietUntil = most(a.quietUntil, a.uptime+least(problem.RetryAfter, a.longestPause()))
 	// TLS has shown that this is a node of our server.
+	a.awaitResponse(0).hasMetNode = true
 	if hints := urlsOf(problem.Addresses); hints != nil {
 		a.search.hints = hints
 	}
@@ -210,6 +247,7 @@ func (a *Agent) attempt(ctx context.Context, r *request, key ed25519.PrivateKey)
 	if a.passesOver(ans.whereabouts) {
 		return nil, errOldData
 	}
+	a.outage = nil
 	a.setTime(ans.Time)
 	ans.sent, ans.carried = sent, r.carried
 	a.learnAddresses(ans.whereabouts)
@@ -267,11 +305,11 @@ func (a *Agent) round(caller context.Context, try func(context.Context) error) e
 		return a.allSkipped
 	}
 	if len(a.givenURLs) == 0 {
-		return fail(CodeInvalid, "cannot send the request: no server is known; set Config.Connection or Config.URLs, or use files")
+		return errUnconnected
 	}
 	ctx, cancel := context.WithTimeout(caller, a.timeoutUntil(a.claim.WaitsUntil))
 	defer cancel()
-	var last error
+	begun := time.Now()
 	for pause, untrusted := int64(100), 0; ctx.Err() == nil; {
 		if err := a.chooseServer(); err != nil {
 			return err
@@ -280,22 +318,26 @@ func (a *Agent) round(caller context.Context, try func(context.Context) error) e
 		e := details(err)
 		again := e.Code == "" || e.status == http.StatusTooManyRequests || e.status >= 500 || isSkew(err)
 		if err == nil || !again && e.Code != CodeUntrusted {
-			a.outage = ""
+			if isPermanent(err) {
+				a.outage = nil
+			}
 			return err
 		}
-		if last == nil || ctx.Err() == nil {
-			last = fmt.Errorf("%s: %w", a.server.url, err)
+		if caller.Err() != nil {
+			break
 		}
+		isOutOfTime := a.patienceLeft(ctx) == 0
+		a.noteFailure(err, errors.Is(err, errSilent) && (isOutOfTime || ctx.Err() != nil))
 		// A busy server is the right one. After another error of the server, the next address may lead to the same node.
 		hasUntried := e.status != http.StatusTooManyRequests && a.nextURL()
 		isElsewhere := !again || e.Code == "" || e.Code == "standby" || e.Code == "unavailable"
 		if again {
 			untrusted = 0
-			if caller.Err() == nil {
-				a.outage = last.Error()
-			}
 		} else if untrusted++; untrusted >= len(a.urls()) {
-			return fail(CodeUntrusted, "%w", last)
+			return a.mismatch()
+		}
+		if isOutOfTime {
+			break
 		}
 		if hasUntried && isElsewhere {
 			continue
@@ -303,23 +345,33 @@ func (a *Agent) round(caller context.Context, try func(context.Context) error) e
 		if err := a.pause(ctx, pause/2+upTo(pause/2)); err != nil {
 			return err
 		}
+		// There is no last attempt while the server wants a pause.
+		if a.tick(); a.patienceLeft(ctx) == 0 && a.uptime < a.quietUntil {
+			break
+		}
 		pause = least(2*pause, 10*second)
 	}
-	if last == nil {
-		last = ctx.Err()
-	} else if caller.Err() != nil {
-		last = fmt.Errorf("%w after %v", caller.Err(), last)
+	if caller.Err() != nil {
+		return fail(CodeUnreachable, "no license server has answered (%s): %w", a.failures(), caller.Err())
 	}
-	return unreachable(last)
+	a.awaitResponse(0).hasFailedRound = true
+	if err := a.timedOut(ctx); err != nil {
+		return err
+	}
+	return a.unreachable(time.Since(begun))
 }
 
-func unreachable(last error) error {
-	return fail(CodeUnreachable, "no answer from the license server: %w; check the network and the server, then try again", last)
+// mismatch ends a round in which no address was trusted. That is no outage, because waiting does not help.
+func (a *Agent) mismatch() error {
+	failures := a.failures()
+	a.outage = nil
+	return fail(CodeUntrusted, "the settings do not fit the server: %s", failures)
 }
 
-// pause waits for ms, or for as long as the server has asked.
+// pause waits for ms, or for as long as the server has asked, but not beyond the time limit.
 func (a *Agent) pause(ctx context.Context, ms int64) error {
 	a.tick()
-	length := duration(least(most(ms, a.quietUntil-a.uptime+1), a.longestPause()))
+	longest := least(a.longestPause(), a.patienceLeft(ctx))
+	length := duration(least(most(ms, a.quietUntil-a.uptime+1), longest))
 	return a.blocking(func() { sleep(ctx, length) })
 }

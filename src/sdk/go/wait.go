@@ -69,7 +69,9 @@ func (a *Agent) wait(ctx context.Context, limit time.Duration, licenses counts, 
 		case err == nil && !status.Pending && givesUp(status):
 			return nil
 		default:
-			a.sleepUntilDue(ctx)
+			if err := a.sleepWhilePatient(ctx, a.nextLook()); err != nil {
+				return err
+			}
 			err = a.maintainInWait(ctx)
 		}
 		if ctx.Err() != nil {
@@ -130,8 +132,8 @@ func (a *Agent) settleWait() {
 		a.endWait(a.readsOnlyBecause())
 	case a.state.Instance == "" && a.state.Registering == nil:
 		a.endWait(errUnregistered)
-	case hasExpired && a.outage != "":
-		a.endWait(unreachable(errors.New(a.outage)))
+	case hasExpired && a.outage.knownFailures() != "":
+		a.endWait(a.unreachable(time.Since(a.outage.since)))
 	case hasExpired && (!mustLeaveQueue || a.uptime < a.checkAt):
 		a.endWait(nil)
 	}

@@ -19,14 +19,14 @@ func main() {
 	config, clockFile := configure(os.Args[1:])
 	agent, err := licraft.Open(withShiftedClocks(config, clockFile))
 	check(err)
-	checkout := &scope{config: config}
+	checkout := &scope{config: config, lastError: &licraft.Error{}}
 	input := bufio.NewScanner(os.Stdin)
 	for input.Scan() {
 		value, err := run(context.Background(), agent, checkout, input.Text())
 		var failure *licraft.Error
 		switch {
 		case errors.As(err, &failure):
-			checkout.errorCause = failure.Cause
+			checkout.lastError = failure
 			fmt.Println("error", failure.Code, strings.ReplaceAll(err.Error(), "\n", " "))
 		case err != nil:
 			fmt.Println("error driver", err)
@@ -42,7 +42,7 @@ func main() {
 }
 
 func configure(arguments []string) (config licraft.Config, clockFile string) {
-	args := map[string]string{"timeout_ms": "0"}
+	args := map[string]string{"timeout_ms": "0", "server_wait_ms": "0"}
 	for _, argument := range arguments {
 		name, value, _ := strings.Cut(argument, "=")
 		args[name] = value
@@ -53,6 +53,7 @@ func configure(arguments []string) (config licraft.Config, clockFile string) {
 		PID: args["pid"], SN: args["sn"], ProductType: args["product_type"], SoftwareVersion: args["software_version"],
 		HostName: args["host_name"], User: args["user"], Label: args["label"], Devices: devices(args["devices"]),
 		Timeout:     time.Duration(number(args["timeout_ms"])) * time.Millisecond,
+		ServerWait:  time.Duration(number(args["server_wait_ms"])) * time.Millisecond,
 		ReleaseDate: args["release_date"], RequireProof: args["require_proof"] == "true", Ephemeral: args["ephemeral"] == "true",
 		NoEnforce:   args["enforce"] == "false",
 		NoLoginName: args["send_login_name"] == "false", NoHostName: args["send_host_name"] == "false",
@@ -90,7 +91,7 @@ type scope struct {
 	config licraft.Config
 	seat   *licraft.Seat
 
-	errorCause licraft.Cause // Of the last error of any command.
+	lastError *licraft.Error // Of any command.
 }
 
 func (s *scope) begin(ctx context.Context, folder, arguments string) (err error) {
@@ -132,6 +133,8 @@ func run(ctx context.Context, agent *licraft.Agent, checkout *scope, line string
 		return "", checkout.begin(ctx, first, others)
 	case "ensure":
 		return "", checkout.seat.Ensure(ctx)
+	case "checkout-borrow":
+		return "", checkout.seat.Borrow(ctx, int(number(rest)))
 	case "idle":
 		checkout.seat.Idle()
 		return "", nil
@@ -193,7 +196,11 @@ func run(ctx context.Context, agent *licraft.Agent, checkout *scope, line string
 		}
 		return "", nil
 	case "error-cause":
-		return checkout.errorCause, nil
+		return checkout.lastError.Cause, nil
+	case "needs-connection":
+		return errors.Is(checkout.lastError, licraft.ErrNoConnection), nil
+	case "outage":
+		return agent.Status().Outage, nil
 	case "may-restrict":
 		return agent.Status().MayRestrict(), nil
 	case "reads-only":

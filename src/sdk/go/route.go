@@ -1,0 +1,164 @@
+package licraft
+
+// The way to a server: the configured proxy, the direct way, or else the company's proxy.
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net/netip"
+	"net/url"
+	"time"
+)
+
+// takeover is the time within which another node takes an address.
+const takeover = 15 * time.Second
+
+// directWay is what the direct connections have shown.
+type directWay struct {
+	hasConnected bool
+	failsSince   map[string]time.Time // By URL, since the last response of a server.
+}
+
+func (d *directWay) note(url string, hasConnected bool) {
+	if hasConnected {
+		d.hasConnected = true
+		delete(d.failsSince, url)
+		return
+	}
+	if d.failsSince == nil {
+		d.failsSince = map[string]time.Time{}
+	}
+	if _, isKnown := d.failsSince[url]; !isKnown {
+		d.failsSince[url] = time.Now()
+	}
+}
+
+// isPromising tells whether the direct way is still better than a proxy, after it has failed for one of all URLs:
+// another node may respond, or take over any moment.
+func (d *directWay) isPromising(url string, all []string) bool {
+	since, fails := d.failsSince[url]
+	if !fails {
+		return false
+	}
+	for _, other := range all {
+		if _, otherFails := d.failsSince[other]; !otherFails {
+			return true
+		}
+	}
+	return d.hasConnected && time.Since(since) < takeover
+}
+
+// route opens the connections of a pool. net/http calls it without Agent.mu.
+type route struct {
+	agent  *Agent
+	server *server
+	verify func(tls.ConnectionState) error
+}
+
+func (r route) locked(work func()) {
+	r.agent.mu.Lock()
+	defer r.agent.mu.Unlock()
+	work()
+}
+
+func (r route) connect(ctx context.Context, address string) (*tls.Conn, error) {
+	s := r.server
+	if s.proxy != nil {
+		return r.connectThrough(ctx, s.proxy, address)
+	}
+	if proxy := s.fallback.Load(); proxy != nil {
+		if conn, err := r.connectThrough(ctx, proxy, address); err == nil {
+			return conn, nil
+		}
+		// The laptop may have left the office, so the direct way comes first again.
+		s.fallback.Store(nil)
+	}
+	conn, resolved, err := r.connectDirectly(ctx, address)
+	// An operator who has set LICRAFT_PROXY has exempted this host on purpose.
+	if err == nil || errors.Is(err, errDates) || r.agent.proxy.address != nil {
+		return conn, err
+	}
+	return r.fallBack(ctx, address, isPublic(s.host, resolved), err)
+}
+
+func (r route) connectDirectly(ctx context.Context, address string) (*tls.Conn, []netip.Addr, error) {
+	limit := silence
+	if r.server.hasOthers.Load() {
+		limit = firstTry
+	}
+	link, resolved, err := dial(ctx, address, limit)
+	r.locked(func() { r.agent.direct.note(r.server.url, err == nil) })
+	if err != nil {
+		return nil, resolved, err
+	}
+	conn, err := r.shakeHands(ctx, link)
+	return conn, resolved, err
+}
+
+// fallBack tries the company's proxy, after the direct way has failed with the error direct.
+func (r route) fallBack(ctx context.Context, address string, isPublic bool, direct error) (*tls.Conn, error) {
+	a := r.agent
+	var staysDirect, outwaitsProxy bool
+	r.locked(func() {
+		staysDirect = a.direct.isPromising(r.server.url, a.urls())
+		outwaitsProxy = a.hasReachedServer() || a.config.Ephemeral
+	})
+	if staysDirect {
+		return nil, direct
+	}
+	proxy, unusable := companyProxy(r.server.host, isPublic)
+	if unusable != nil {
+		return nil, fmt.Errorf("%w; %v", direct, unusable)
+	} else if proxy == nil {
+		return nil, direct
+	}
+	conn, err := r.connectThrough(ctx, proxy, address)
+	if err == nil {
+		r.server.fallback.Store(proxy)
+		return conn, nil
+	}
+	// The server may only be restarting. Nobody has chosen this proxy, so it must not end a wait for that.
+	if errors.Is(err, errDates) || details(err).Code == CodeUntrusted && !outwaitsProxy {
+		return nil, fmt.Errorf("%v, and %w", direct, err)
+	}
+	return nil, fmt.Errorf("%w, and %v", direct, err)
+}
+
+func (r route) connectThrough(ctx context.Context, proxy *url.URL, address string) (*tls.Conn, error) {
+	link, err := openTunnel(ctx, proxy, address)
+	if err != nil {
+		return nil, through(proxy, err)
+	}
+	conn, err := r.shakeHands(ctx, link)
+	return conn, through(proxy, err)
+}
+
+// through names the proxy in an error. Both can be nil.
+func through(proxy *url.URL, err error) error {
+	if proxy == nil || err == nil {
+		return err
+	}
+	return fmt.Errorf("through the proxy %s: %w", proxyAddress(proxy), err)
+}
+
+func (r route) shakeHands(ctx context.Context, link *link) (*tls.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
+	defer cancel()
+	// The usual check knows no fingerprints, so verify takes its place.
+	config := &tls.Config{ServerName: r.server.host, MinVersion: tls.VersionTLS12, InsecureSkipVerify: true, VerifyConnection: r.verify}
+	conn := tls.Client(link, config)
+	err := conn.HandshakeContext(ctx)
+	if err == nil {
+		return conn, nil
+	}
+	link.Close() // The error of the handshake says more.
+	var hasReachedServer bool
+	r.locked(func() { hasReachedServer = r.agent.hasReachedServer() })
+	// If the settings have worked before, a hotel's portal is more likely, and that passes.
+	if errors.As(err, new(foreignCertificate)) && !hasReachedServer {
+		return nil, fail(CodeUntrusted, "%w", err)
+	}
+	return nil, plainly(err)
+}
