@@ -1,32 +1,25 @@
-// Checkout is the smallest product. It reads the connection string from LICRAFT_CONNECTION.
+// Checkout is the smallest desktop product: LICRAFT_CONNECTION=licraft://... checkout [DIRECTORY]
 package main
 
 import (
 	"context"
 	"fmt"
 	"log"
+	"math"
 	"os"
-	"path/filepath"
 	"time"
 
 	licraft "licraft.example/agent"
 )
 
-func stateDirectory() string {
-	if len(os.Args) == 2 {
-		return os.Args[1]
-	}
-	// On Windows, this directory is private to the user, and does not roam to other machines.
-	local := os.Getenv("LOCALAPPDATA")
-	if len(os.Args) > 2 || local == "" {
-		log.Fatal("usage: LICRAFT_CONNECTION=licraft://... checkout FOLDER")
-	}
-	return filepath.Join(local, "Example", "licensing-go")
-}
-
 func main() {
-	config := licraft.Config{Folder: stateDirectory(), PID: "EXAMPLE-GO", SoftwareVersion: "1.0"}
-	seat, err := licraft.Checkout(context.Background(), config, map[string]int64{"ESSENTIAL": 1}, time.Minute)
+	// It waits as long as the seat is busy, but only 10 seconds for a missing server.
+	const noLimit = time.Duration(math.MaxInt64)
+	config := licraft.Config{PID: "EXAMPLE-GO", SoftwareVersion: "1.0", ServerWait: 10 * time.Second}
+	if len(os.Args) > 1 {
+		config.Folder = os.Args[1]
+	}
+	seat, err := licraft.Checkout(context.Background(), config, map[string]int64{"ESSENTIAL": 1}, noLimit)
 	if err != nil {
 		log.Fatal(err)
 	}
