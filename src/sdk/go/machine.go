@@ -7,6 +7,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"os"
+	"runtime"
 	"strings"
 )
 
@@ -19,6 +20,10 @@ func describeMachine(hidesHost bool) string {
 	id := strings.ReplaceAll(strings.TrimSpace(machineID()), "-", "")
 	if strings.Trim(id, "0123456789abcdefABCDEF") != "" {
 		id = ""
+	}
+	// A Mac's ID belongs to its hardware, and its name changes with the network.
+	if runtime.GOOS == "darwin" && id != "" {
+		return id + "\n"
 	}
 	host, err := os.Hostname()
 	// Without a secret ID, the name could be guessed from the hash.
