@@ -33,6 +33,7 @@ import licraft.Status;
 public final class Driver {
     private static Checkout checkout;
     private static Optional<DenialCause> errorCause = Optional.empty();
+    private static boolean needsConnection;
 
     public static void main(String[] args) throws IOException, LicenseException, InterruptedException {
         // System.in asks how many bytes are waiting, which fails for a pipe from Linux to Wine.
@@ -125,6 +126,7 @@ public final class Driver {
                 case "cause" -> okCause(agent.status().refused().stream().filter(d -> d.tag().equals(words[1]))
                         .findFirst().flatMap(Status.Refusal::cause));
                 case "error-cause" -> okCause(errorCause);
+                case "needs-connection" -> "ok " + needsConnection;
                 case "may-restrict" -> "ok " + agent.status().mayRestrict();
                 case "attribute" -> ok(license(agent, words[1]).map(license -> license.attributes().get(words[2])));
                 case "license" -> ok(license(agent, words[1]).flatMap(license -> member(license, words[2])));
@@ -135,6 +137,7 @@ public final class Driver {
             };
         } catch (LicenseException e) {
             errorCause = e.denialCause();
+            needsConnection = e.needsConnection();
             return "error " + e.commonCode() + " " + e.getMessage();
         } catch (IllegalArgumentException e) {
             return "error invalid " + e.getMessage();

@@ -74,8 +74,8 @@ public final class Agent implements AutoCloseable {
     public Status register() throws LicenseException, InterruptedException {
         if (settings.token() != null) return register(settings.token());
         if (settings.allSkipped() != null) throw settings.allSkipped().again();
-        throw new LicenseException("invalid", "The product has no token to register with. Set "
-                + ConnectionString.VARIABLE + " to the connection string that `licraft token create` prints.");
+        throw LicenseException.noConnection("No connection string is set. Ask your license administrator for one, and"
+                + " enter it in the product or set " + ConnectionString.VARIABLE + ".");
     }
 
     /** Like {@link #register()}, but a job registers only with its next request, which the registration carries. */

@@ -56,7 +56,7 @@ public final class Builder {
         void needServer() throws LicenseException {
             if (!urls.isEmpty()) return;
             if (allSkipped != null) throw allSkipped.again();
-            throw new LicenseException("invalid", "The address of the server is not set. Set it or "
+            throw LicenseException.noConnection("The address of the server is not set. Set it or "
                     + ConnectionString.VARIABLE + ", or export a file.");
         }
 

@@ -292,16 +292,27 @@ public final class Checkout implements AutoCloseable {
         String tag = missing(status).stream().findFirst().orElse(null);
         if (tag == null) return;
         Refusal denial = denial(status).orElse(null);
-        if (denial != null) {
-            String code = denial.code().equals("queued") ? "not-enough-licenses" : denial.code();
-            throw LicenseException.denied(code, denial.tag() + " is denied: " + denial.detail(),
-                    cause(denial.tag(), denial.cause()));
-        }
+        if (denial != null) throw denied(denial);
         if (store.readsOnly()) store.check();
-        String reason = Optional.ofNullable(status.stopped().get(tag)).flatMap(Status.License::reason)
-                .map(stopped -> " (" + stopped + ")").orElse("");
-        String message = tag + " is denied: its count is " + agent.count(tag) + reason + ".";
-        throw LicenseException.denied("not-granted", message, cause(tag, Optional.empty()));
+        String detail = "The license for " + tag + " cannot be used (" + describe(status, tag) + "). "
+                + "Ask your license administrator.";
+        throw LicenseException.deniedToUser("not-granted", tag, detail, cause(tag, Optional.empty()));
+    }
+
+    private static String describe(Status status, String tag) {
+        Status.License license = status.licenses().getOrDefault(tag, status.stopped().get(tag));
+        if (license == null) return "not held";
+        return "count " + license.count() + license.reason().map(reason -> switch (reason) {
+            case EXPIRED -> ": Expired";
+            case LEASE_ENDED -> ": Lease Ended";
+            case NOT_PROVEN -> ": Not Proven";
+            case VERSION_NOT_ALLOWED -> ": Version Not Allowed";
+        }).orElse("");
+    }
+
+    private LicenseException denied(Refusal denial) {
+        String code = denial.code().equals("queued") ? "not-enough-licenses" : denial.code();
+        return LicenseException.deniedToUser(code, denial.tag(), denial.detail(), cause(denial.tag(), denial.cause()));
     }
 
     /** Why a license is missing: the cause of the denial, or the end that the agent itself enforces. */

@@ -67,8 +67,9 @@ final class Connections {
     LicenseException skippedError() {
         if (skipped.isEmpty()) return null;
         String variables = vendor == null ? VARIABLE : VARIABLE + " or " + VARIABLE + "_<NAME>";
-        return new LicenseException(hasOtherVendor ? "untrusted" : "invalid",
-                "No connection string is for this product (" + String.join(", ", skipped) + "). Set " + variables
-                + " to the string that `licraft token create` prints for an account of this product's vendor.");
+        String message = "No connection string is for this product (" + String.join(", ", skipped) + "). Set "
+                + variables + " to the string that `licraft token create` prints for an account of this product's"
+                + " vendor.";
+        return hasOtherVendor ? new LicenseException("untrusted", message) : LicenseException.noConnection(message);
     }
 }

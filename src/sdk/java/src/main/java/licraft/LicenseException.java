@@ -8,23 +8,44 @@ public final class LicenseException extends Exception {
 
     private final String code;
     private final DenialCause denialCause; // null unless a license is denied
+    private final boolean needsConnection;
 
     LicenseException(String code, String message) {
         this(code, message, null);
     }
 
     LicenseException(String code, String message, Throwable cause) {
-        this(code, message, cause, null);
+        this(code, message, cause, null, false);
     }
 
-    private LicenseException(String code, String message, Throwable cause, DenialCause denialCause) {
+    private LicenseException(String code, String message, Throwable cause, DenialCause denialCause,
+            boolean needsConnection) {
         super(message, cause);
         this.code = code;
         this.denialCause = denialCause;
+        this.needsConnection = needsConnection;
     }
 
     static LicenseException denied(String code, String message, Optional<DenialCause> cause) {
-        return new LicenseException(code, message, null, cause.orElse(null));
+        return new LicenseException(code, message, null, cause.orElse(null), false);
+    }
+
+    /** A checkout's denial. It is for the product's user, who can neither buy nor configure licenses. */
+    static LicenseException deniedToUser(String code, String tag, String detail, Optional<DenialCause> cause) {
+        String message = switch (cause.orElse(DenialCause.OTHER)) {
+            case EXPIRED -> "The license for " + tag + " has expired. Ask your license administrator to renew it.";
+            case SUSPENDED -> "The vendor has suspended the license for " + tag + ". Ask your license administrator.";
+            case NOT_PURCHASED -> "Your organization has no license for " + tag + ". Ask your license administrator.";
+            case BUSY -> "Too few licenses for " + tag
+                    + " are free. Try again later, or ask your license administrator.";
+            // These details name the license, and what to do.
+            case OTHER -> detail;
+        };
+        return denied(code, message, cause);
+    }
+
+    static LicenseException noConnection(String message) {
+        return new LicenseException("invalid", message, null, null, true);
     }
 
     static LicenseException closed() {
@@ -37,12 +58,17 @@ public final class LicenseException extends Exception {
 
     /** A stored failure, with the stack of the caller. */
     LicenseException again() {
-        return new LicenseException(code, getMessage(), getCause(), denialCause);
+        return new LicenseException(code, getMessage(), getCause(), denialCause, needsConnection);
     }
 
     /** Whether the same call can succeed later, without a change by anybody. */
     public boolean isTemporary() {
         return code.equals("unreachable");
+    }
+
+    /** Whether the product has no connection string yet, and should ask its user for one. The code is "invalid". */
+    public boolean needsConnection() {
+        return needsConnection;
     }
 
     /** A stable name: one of the server, such as {@code token-expired}, or one of the agent (see the README). */
