@@ -264,7 +264,7 @@ public final class Builder {
         List<X509Certificate> certificates = server == null || hasCa ? caCertificates : server.caCertificates;
         String token = server == null ? null : server.token;
         Names names = Names.find(new Names.Choice(user, sendsLoginName), new Names.Choice(hostName, sendsHostName),
-                isCheckout, isJob);
+                isCheckout, isJob, serial != null && !isJob);
         Json toStore = ConnectionString.toStore(addresses, fingerprints, certificates);
         String sentLabel = label == null ? Names.defaultLabel(directory) : label;
         var settings = new Settings(pid, isJob ? "job" : serial, names, productType, version, addresses, token, root,

@@ -113,8 +113,15 @@ final class Exchange {
 
     private Json withHostAndWait(Json authorize, State s) {
         boolean waits = s.queue != null || s.open.has("waits") && !authorize.has("borrow_days");
-        return authorize.with("host", settings.names().currentHost(s), "wait", waits ? true : null,
-                "separately", Waits.areSeparate(s, store.boot()) ? true : null);
+        return authorize.with("host", settings.names().currentHost(s), "machine", machineHash(s),
+                "wait", waits ? true : null, "separately", Waits.areSeparate(s, store.boot()) ? true : null);
+    }
+
+    /** Null if the serial number is the device. */
+    private String machineHash(State s) {
+        Machine machine = settings.names().machine();
+        if (machine == null || root() == null) return null;
+        return settings.ephemeral() || SerialNumber.isRandom(s) ? machine.hash(root()) : null;
     }
 
     /** Adds the open request for licenses to an attempt of a job's registration. */
@@ -193,7 +200,7 @@ final class Exchange {
     private static void warnOfIgnored(Answer answer) {
         List<String> ignored = answer.body().list("ignored", String.class);
         // An older server ignores these. It has no rule that needs them, or gets them in a request of their own.
-        ignored.removeAll(List.of("software_version", "release_date", "host", "authorize"));
+        ignored.removeAll(List.of("software_version", "release_date", "host", "machine", "authorize"));
         // No server reads all fields of a request from an instance that it has removed.
         if (answer.refused("instance-unknown")) return;
         if (!ignored.isEmpty()) Agent.warn("The server has ignored " + ignored + ". It may need an update.");

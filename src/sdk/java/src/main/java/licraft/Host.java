@@ -12,6 +12,7 @@ final class Host {
     /** It differs after each start of the machine. */
     static final String BOOT_UUID = kernelValue("random/boot_id", "");
     static final boolean IS_WINDOWS = File.separatorChar == '\\';
+    static final boolean IS_MAC = System.getProperty("os.name", "").startsWith("Mac");
     /** It tells hosts apart. InetAddress would wait for DNS. */
     static final String NAME = kernelValue("hostname", System.getenv().getOrDefault("COMPUTERNAME", ""));
     static final long BOOT_ID = bootId();

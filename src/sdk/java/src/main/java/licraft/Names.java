@@ -3,7 +3,6 @@ package licraft;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import java.io.IOException;
-import java.net.InetAddress;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Locale;
@@ -15,9 +14,10 @@ import java.util.stream.Stream;
  * @param choosesUser false if the process goes on with the login name of its directory
  * @param repeatsHost whether each request for licenses has the host, because a directory can move
  * @param hidesHost whether the vendor or the operator has turned the host name off
+ * @param machine null if the product's own serial number is its device, or the machine cannot be identified
  */
 record Names(String configuredUser, String login, boolean choosesUser, String host, boolean repeatsHost,
-        boolean hidesHost) {
+        boolean hidesHost, Machine machine) {
     /** Lists the names that are not sent by default: user, host, or both. */
     private static final String VARIABLE = "LICRAFT_PRIVATE";
     /** The label of a product that sets none. */
@@ -26,23 +26,26 @@ record Names(String configuredUser, String login, boolean choosesUser, String ho
     /** What the vendor has chosen for one name. */
     record Choice(String configured, boolean sendsDefault) {}
 
-    static Names find(Choice user, Choice host, boolean isCheckout, boolean isJob) throws LicenseException {
+    static Names find(Choice user, Choice host, boolean isCheckout, boolean isJob, boolean hasOwnSerial)
+            throws LicenseException {
         boolean mayUseLogin = user.sendsDefault && user.configured == null;
-        boolean mayUseMachine = host.sendsDefault && host.configured == null;
+        boolean mayShowMachine = host.sendsDefault;
         for (String word : System.getenv().getOrDefault(VARIABLE, "").split(",")) {
             switch (word.strip().toLowerCase(Locale.ROOT)) {
                 case "user" -> mayUseLogin = false;
-                case "host" -> mayUseMachine = false;
+                case "host" -> mayShowMachine = false;
                 case "" -> {}
                 default -> throw new LicenseException("invalid",
                         VARIABLE + ": \"" + word + "\" is unknown. Set it to user, host or user,host.");
             }
         }
         String login = mayUseLogin && (isCheckout || isJob) ? loginName() : null;
-        String hostName = mayUseMachine && isCheckout ? machineName() : host.configured;
-        boolean hidesHost = !mayUseMachine && host.configured == null;
+        boolean usesMachineName = mayShowMachine && host.configured == null && isCheckout;
+        String hostName = usesMachineName ? Machine.hostName() : host.configured;
+        boolean hidesHost = !mayShowMachine && host.configured == null;
+        Machine machine = hasOwnSerial ? null : Machine.find(!mayShowMachine);
         return new Names(user.configured, login, login != null || !mayUseLogin, hostName, isCheckout && !isJob,
-                hidesHost);
+                hidesHost, machine);
     }
 
     /** The label of a product that sets none, or null. The directory is null for a job. */
@@ -107,20 +110,15 @@ record Names(String configuredUser, String login, boolean choosesUser, String ho
         }
     }
 
-    private static String machineName() {
-        try {
-            // COMPUTERNAME has only the first 15 characters.
-            boolean hasWholeName = !Host.NAME.isEmpty() && !Host.IS_WINDOWS;
-            String name = hasWholeName ? Host.NAME : InetAddress.getLocalHost().getHostName();
-            return isName(name) ? name : null;
-        } catch (IOException e) {
-            Agent.warn("Cannot find the name of this machine: " + e);
-            return null;
-        }
+    /** Leaves other letters as they are, so that the SDKs of all languages get the same text. */
+    static String asciiLowerCase(String text) {
+        var lower = new StringBuilder();
+        for (char letter : text.toCharArray()) lower.append(letter < 0x80 ? Character.toLowerCase(letter) : letter);
+        return lower.toString();
     }
 
     /** Whether the server takes it. */
-    private static boolean isName(String name) {
+    static boolean isName(String name) {
         return name != null && !name.isEmpty() && name.getBytes(UTF_8).length <= Limits.MAX_TEXT
                 && name.chars().noneMatch(Character::isISOControl);
     }

@@ -8,8 +8,19 @@ import licraft.Builder.Settings;
 final class SerialNumber {
     private SerialNumber() {}
 
+    /** Runs for each state that is read or created. */
+    static void choose(State s, Settings settings) {
+        s.serial = of(s, settings);
+        s.hasOwnSerial |= settings.serial() != null;
+    }
+
+    /** Whether the agent has chosen it. The form tells that in the state of an older agent. */
+    static boolean isRandom(State s) {
+        return !s.hasOwnSerial && s.serial.matches("\\p{XDigit}{16}");
+    }
+
     /** The one in the settings, or else the one in use, or else a random one. */
-    static String of(State s, Settings settings) {
+    private static String of(State s, Settings settings) {
         if (settings.serial() != null) return settings.serial();
         if (s.serial != null) return s.serial;
         // Older agents have stored it only with usage records and links.

@@ -23,6 +23,7 @@ final class State {
     long newest;
 
     String serial; // null in a job, and if an older agent has stored the state
+    boolean hasOwnSerial; // it comes from a setting; older agents have not recorded this
     String login; // the user of the processes that have none configured, or null
     boolean neverHadHost; // the server has no host name to forget; older agents have not recorded this
     Json key;
@@ -92,6 +93,7 @@ final class State {
         offset = j.number("offset", 0);
         newest = j.number("newest", 0);
         serial = j.text("serial", null);
+        hasOwnSerial = j.is("has_own_serial", true);
         login = j.text("login", null);
         neverHadHost = j.isEmpty() || j.is("never_had_host", true);
         key = j.object("key");
@@ -132,7 +134,8 @@ final class State {
                 "ask_again", askAgain, "limit", limit, "records", records, "records_udi", recordsUdi,
                 "sequence", sequence, "reported", reported, "report_at", reportAt, "signed", signed, "told", told,
                 "returned", returned, "serial", serial, "registered_with", registeredWith, "server", server,
-                "login", login, "never_had_host", neverHadHost, "learned_ca", learnedCa, "addresses", addresses);
+                "login", login, "never_had_host", neverHadHost, "learned_ca", learnedCa, "addresses", addresses,
+                "has_own_serial", hasOwnSerial);
     }
 
     State copy() {

@@ -68,7 +68,7 @@ final class Store {
 
     private void open() throws LicenseException {
         state = Objects.requireNonNullElse(load(), state);
-        state.serial = SerialNumber.of(state, settings);
+        SerialNumber.choose(state, settings);
         state.claim = Claim.implicit(state.requested());
         join();
         if (!readsOnly() && (state.peers.isEmpty() || !file.isKnown())) {
@@ -159,7 +159,7 @@ final class Store {
         State next = file.changed();
         if (next == null) return null;
         next.keepMemory(state);
-        next.serial = SerialNumber.of(next, settings);
+        SerialNumber.choose(next, settings);
         clock.resume(state, next);
         Recheck.run(next, settings, Math.max(steady() + next.offset, next.newest), wall());
         return next;
