@@ -52,7 +52,8 @@ public final class Driver {
         String pid = options.remove("pid");
         String serial = options.remove("sn");
         String folder = options.remove("folder");
-        if (Boolean.parseBoolean(options.remove("ephemeral")) || "-".equals(folder)) return Agent.job(pid, null);
+        if (Boolean.parseBoolean(options.remove("ephemeral"))) return Agent.job(pid, null);
+        if (folder.equals("-")) return serial == null ? Agent.builder(pid) : Agent.builder(new Device(pid, serial));
         if (serial == null) return Agent.builder(Path.of(folder), pid);
         return Agent.builder(Path.of(folder), new Device(pid, serial));
     }

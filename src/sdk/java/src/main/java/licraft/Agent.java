@@ -45,6 +45,19 @@ public final class Agent implements AutoCloseable {
         calls = new Calls(store);
     }
 
+    /**
+     * Starts the settings of an agent that keeps its state in the default directory of this product, user and host.
+     * Its serial number is a random one that is stored there.
+     */
+    public static Builder builder(String pid) {
+        return new Builder(null, pid, null);
+    }
+
+    /** The same for a product with its own serial number, which is then the device of a license. */
+    public static Builder builder(Device identity) {
+        return new Builder(null, identity.pid(), identity.sn()).hostName(identity.hostName());
+    }
+
     /** Starts the settings of an agent that keeps its state in this folder. */
     public static Builder builder(Path folder, Device identity) {
         return new Builder(Objects.requireNonNull(folder, "folder"), identity.pid(), identity.sn())
@@ -61,7 +74,7 @@ public final class Agent implements AutoCloseable {
      * checkout sends the name of the machine.
      */
     public static Builder job(String pid, String hostName) {
-        return new Builder(null, pid, null).hostName(hostName).sendHostName(true);
+        return Builder.forJob(pid).hostName(hostName).sendHostName(true);
     }
 
     /** Registers with a token from the operator. This ends the use of seats. Give borrowed licenses back first. */

@@ -16,9 +16,10 @@ import java.util.Objects;
 
 /** The settings of an agent, from {@link Agent#builder}. A bad value throws IllegalArgumentException. */
 public final class Builder {
-    private final Path folder; // null for a job
+    private final Path folder; // null for the default, and for a job
     private final String pid;
     private final String serial; // null for the default
+    private boolean isOnlyForJobs;
     private String hostName;
     private boolean sendsHostName = true;
     private boolean sendsLoginName = true;
@@ -75,6 +76,12 @@ public final class Builder {
         this.pid = Limits.text("product id", pid);
         this.serial = serial;
         productType = pid;
+    }
+
+    static Builder forJob(String pid) {
+        var builder = new Builder(null, pid, null);
+        builder.isOnlyForJobs = true;
+        return builder;
     }
 
     /**
@@ -209,7 +216,9 @@ public final class Builder {
 
     /** Reads the state, or creates it. It sends nothing. Several agents can share it, each with its own requests. */
     public Agent open() throws LicenseException {
-        return open(folder, findServer(), false);
+        Path directory = directory();
+        if (directory == null && !isOnlyForJobs) throw DefaultFolder.missing();
+        return open(directory, findServer(directory), false);
     }
 
     /**
@@ -224,25 +233,34 @@ public final class Builder {
         Objects.requireNonNull(limit, "limit");
         Counts counts = Counts.checked(licenses);
         int borrowDays = Borrowing.days();
-        Lookup found = findServer();
-        ConnectionString server = found.server;
-        if (folder == null && server != null && !server.isForJobs) {
+        Path directory = directory();
+        Lookup found = findServer(directory);
+        // Inside `licraft agent run`, a product without a connection string uses the seats of that job, and leaves no
+        // directory behind.
+        boolean isJob = found.server == null ? folder == null && !StateFile.exists(directory) : found.server.isForJobs;
+        if (directory == null && !isJob) {
+            if (!isOnlyForJobs) throw DefaultFolder.missing();
             throw new LicenseException("invalid", "The token is not for jobs. Give the product a state directory,"
                     + " or use a token of `licraft token create --ephemeral`.");
         }
-        Agent agent = open(server != null && server.isForJobs ? null : folder, found, true);
+        Agent agent = open(isJob ? null : directory, found, true);
         return Checkout.open(agent, limit, counts, borrowDays);
+    }
+
+    /** Null for a job, and for a user without a home directory. */
+    private Path directory() throws LicenseException {
+        return folder != null || isOnlyForJobs ? folder : DefaultFolder.find(pid, root);
     }
 
     /** The server to use, and why the environment has no connection string for this product. Both can be null. */
     private record Lookup(ConnectionString server, LicenseException allSkipped) {}
 
-    private Lookup findServer() throws LicenseException {
+    private Lookup findServer(Path directory) throws LicenseException {
         if (connection != null || !urls.isEmpty()) return new Lookup(connection, null);
-        var environment = new Connections(root == null ? StateFile.peek(folder).root : root);
+        var environment = new Connections(root == null ? StateFile.peek(directory).root : root);
         ConnectionString own = environment.own();
         if (own != null) return new Lookup(own, null);
-        State stored = StateFile.peek(folder);
+        State stored = StateFile.peek(directory);
         boolean hasServer = (stored.instance() != null || !stored.reported.isEmpty()) && !stored.server.isEmpty();
         return new Lookup(hasServer ? new ConnectionString(stored.server) : null, environment.skippedError());
     }

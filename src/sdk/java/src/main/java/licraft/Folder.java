@@ -13,6 +13,8 @@ import java.util.function.Function;
 
 /** The files of an agent. Each lock has a file that nobody reads or replaces, and readers keep no file open. */
 final class Folder {
+    static final String STATE = "state.json";
+
     final Path path;
     final Path state;
 
@@ -28,7 +30,7 @@ final class Folder {
         } catch (IOException e) {
             throw failure("open", given, e);
         }
-        state = path.resolve("state.json");
+        state = path.resolve(STATE);
     }
 
     /** Where the process in this slot prepares the next state. */

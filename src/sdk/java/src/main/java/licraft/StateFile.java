@@ -21,6 +21,11 @@ final class StateFile {
         return Objects.requireNonNullElse(new StateFile(new Folder(directory)).changed(), new State(Json.EMPTY));
     }
 
+    /** Whether an agent has used this directory, which can be null. */
+    static boolean exists(Path directory) {
+        return directory != null && Files.exists(directory.resolve(Folder.STATE));
+    }
+
     boolean isKnown() {
         return known != null;
     }
