@@ -80,6 +80,7 @@ public final class Driver {
                 case "devices" -> builder.devices(Arrays.stream(value.split(",")).map(Driver::device).toList());
                 case "device" -> builder.sender(device(value));
                 case "timeout_ms" -> builder.timeout(Duration.ofMillis(Long.parseLong(value)));
+                case "server_wait_ms" -> builder.serverWait(Duration.ofMillis(Long.parseLong(value)));
                 case "clock" -> builder.clocks(new ShiftedClocks(Path.of(value), Clocks.system()));
                 default -> throw unknown(name);
             }
@@ -122,6 +123,7 @@ public final class Driver {
                 case "cancel" -> "ok " + cancel(agent, Long.parseLong(words[1]), counts(words, 2));
                 case "count" -> "ok " + agent.count(words[1]);
                 case "state" -> "ok " + agent.status().state().name().toLowerCase(Locale.ROOT).replace('_', '-');
+                case "outage" -> ok(agent.status().outage());
                 case "reads-only" -> "ok " + agent.readsOnly();
                 case "storage-failure" -> ok(agent.storageFailure());
                 case "cause" -> okCause(agent.status().refused().stream().filter(d -> d.tag().equals(words[1]))

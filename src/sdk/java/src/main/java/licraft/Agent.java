@@ -7,6 +7,7 @@ import java.time.Duration;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.Set;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
@@ -323,7 +324,10 @@ public final class Agent implements AutoCloseable {
         State s = store.current();
         long now = store.now();
         var verdicts = s.verdicts(settings, now, store.wall()).stream().filter(one -> rules.mayUse(s, one.license));
-        return inheritance.addTo(s.status(verdicts.toList(), now, store.boot()), s);
+        Status status = inheritance.addTo(s.status(verdicts.toList(), now, store.boot()), s);
+        Set<String> missing = status.missing(s.requested());
+        return store.silence.outage(!missing.isEmpty() || s.instance() == null)
+                .map(outage -> status.withOutage(outage.describe(s, missing, now, store.boot()))).orElse(status);
     }
 
     /** Why the directory or a file with inherited seats cannot be used. Stored licenses stay. */
@@ -366,9 +370,9 @@ public final class Agent implements AutoCloseable {
         return licenses.missing(licenses.map(this::count)).isEmpty();
     }
 
-    /** The time since boot at which a wait ends. Even the longest one is an exact number in JSON. */
+    /** The time since boot at which a wait ends. */
     long deadline(Duration limit) {
-        return store.boot() + Math.max(0, Math.min(State.NEVER / 4, TimeUnit.MILLISECONDS.convert(limit)));
+        return store.boot() + Limits.millis(limit);
     }
 
     void limitTimeout(long longest) {

@@ -39,6 +39,7 @@ public final class Builder {
     private List<Device> devices = List.of();
     private Device sender;
     private long timeout = 30_000;
+    private long serverWait = State.NEVER;
     private Clocks clocks = Clocks.system();
 
     /** A copy that cannot change. Optional values are null. */
@@ -170,7 +171,8 @@ public final class Builder {
 
     /**
      * A proxy: {@code http://HOST:PORT} or {@code http://NAME:PASSWORD@HOST:PORT}, with percent-encoding. The default
-     * is {@code LICRAFT_PROXY}.
+     * is {@code LICRAFT_PROXY}. Without both, a server on the internet that the direct way does not reach is tried
+     * through {@code HTTPS_PROXY}, or else through the proxy of {@link java.net.ProxySelector#getDefault}.
      */
     public Builder proxy(String url) {
         proxy = address(url, "http");
@@ -205,6 +207,16 @@ public final class Builder {
     /** The length of a round of attempts. The default is 30 seconds. */
     public Builder timeout(Duration round) {
         timeout = Limits.number("timeout in milliseconds", round.toMillis(), 1, State.DAY);
+        return this;
+    }
+
+    /**
+     * Makes a checkout give up when no server has responded for this time, however long it would wait for a busy seat.
+     * Use it in a desktop product. By default, only the limit of the checkout applies.
+     */
+    public Builder serverWait(Duration silence) {
+        if (silence.isNegative()) throw new IllegalArgumentException("The server wait is negative. Use zero or more.");
+        serverWait = Limits.millis(silence);
         return this;
     }
 
@@ -244,7 +256,7 @@ public final class Builder {
                     + " or use a token of `licraft token create --ephemeral`.");
         }
         Agent agent = open(isJob ? null : directory, found, true);
-        return Checkout.open(agent, limit, counts, borrowDays);
+        return Checkout.open(agent, limit, serverWait, counts, borrowDays);
     }
 
     /** Null for a job, and for a user without a home directory. */
@@ -288,10 +300,11 @@ public final class Builder {
         var settings = new Settings(pid, isJob ? "job" : serial, names, productType, version, addresses, token, root,
                 sentLabel, label != null, devices, sender, timeout, releaseDate, requireProof, isJob,
                 isCheckout && enforce, toStore, new LearnedCa(new Tls(fingerprints, certificates)), found.allSkipped);
-        var http = new Http(ProxyChoice.of(proxy));
+        var silence = new Silence(addresses);
+        var http = new Http(ProxyChoice.of(proxy), silence);
         var clock = new Timekeeper(clocks);
         var inheritance = new Inheritance(settings, clock);
-        return new Agent(settings, new Store(directory, clock, settings), http, inheritance);
+        return new Agent(settings, new Store(directory, clock, settings, silence), http, inheritance);
     }
 
     private static List<X509Certificate> pem(String text) {

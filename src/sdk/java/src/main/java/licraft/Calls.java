@@ -1,11 +1,13 @@
 package licraft;
 
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.Consumer;
 
 /** Runs the calls of an agent one after the other, each in a turn of its own. */
 final class Calls {
     private static final long POLL_TURN = 15;
+    private static final long LOOK_AT_LIMIT = 200;
     /** A change without a request waits for a usual response to another process, but not through an outage. */
     private static final long COMMIT_PATIENCE = 2000;
 
@@ -29,12 +31,14 @@ final class Calls {
 
     /** Waits for the turn for up to this many milliseconds, and then takes it. */
     void run(long patience, Shortcut shortcut, Work work) throws LicenseException, InterruptedException {
-        calling.lockInterruptibly();
+        lock();
         try {
             long deadline = SystemClocks.awake() + patience;
             for (boolean hasLostTurn = false; ; Thread.sleep(POLL_TURN)) {
                 try {
-                    if (attempt(shortcut, work, SystemClocks.awake() >= deadline)) return;
+                    boolean byForce = SystemClocks.awake() >= deadline || store.silence.patienceLeft() == 0;
+                    if (attempt(shortcut, work, byForce)) return;
+                    store.silence.awaitTurn(store.time());
                 } catch (Turn.Lost e) {
                     // Another process goes on from the stored state. For this one, that is like a lost response.
                     if (hasLostTurn) {
@@ -47,8 +51,14 @@ final class Calls {
                 }
             }
         } finally {
+            store.silence.endUnlessFailed();
             calling.unlock();
         }
+    }
+
+    /** The call of another thread can last for a whole round, which a time limit must not wait for. */
+    private void lock() throws LicenseException, InterruptedException {
+        while (!calling.tryLock(LOOK_AT_LIMIT, TimeUnit.MILLISECONDS)) store.silence.requirePatience();
     }
 
     private boolean attempt(Shortcut shortcut, Work work, boolean byForce)

@@ -32,6 +32,9 @@ public final class Checkout implements AutoCloseable {
     private final Counts licenses;
     private final Thread renewer = new Thread(this::renew, "licraft-checkout");
     private final Duration limit;
+    private final long serverWait;
+    private final Silence silence;
+    private final OutageNotices outageNotices;
     /** The notices in the log. */
     private final Set<String> told = new HashSet<>();
     /** Requests for reclaimed seats, each with its failure or null. The thread makes them, so that close ends them. */
@@ -42,22 +45,27 @@ public final class Checkout implements AutoCloseable {
     /** Why the last wait for a lost license has failed. */
     private volatile LicenseException failure;
 
-    private Checkout(Agent agent, Duration limit, Counts licenses) {
+    private Checkout(Agent agent, Duration limit, long serverWait, Counts licenses) {
         this.limit = limit;
+        this.serverWait = serverWait;
         this.agent = agent;
         this.licenses = licenses;
         store = agent.store;
         settings = agent.settings;
+        silence = store.silence;
+        outageNotices = new OutageNotices(silence);
     }
 
     /** Takes over the agent, and closes it after a failure. */
-    static Checkout open(Agent agent, Duration limit, Counts licenses, int borrowDays)
+    static Checkout open(Agent agent, Duration limit, long serverWait, Counts licenses, int borrowDays)
             throws LicenseException, InterruptedException {
-        var checkout = new Checkout(agent, limit, licenses);
+        var checkout = new Checkout(agent, limit, serverWait, licenses);
         boolean opened = false;
         try {
-            checkout.acquireForWork();
-            if (borrowDays > 0) checkout.borrowHeld(borrowDays);
+            checkout.outageNotices.tellDuring(() -> {
+                checkout.acquireForWork();
+                if (borrowDays > 0) checkout.borrowHeld(borrowDays);
+            });
             checkout.tellGrace();
             if (!licenses.map(agent::inherited).isEmpty()) checkout.providers = agent.outerJobs();
             checkout.renewer.setDaemon(true);
@@ -88,16 +96,21 @@ public final class Checkout implements AutoCloseable {
      */
     public void ensure() throws LicenseException, InterruptedException {
         if (isResting()) wake();
-        long until = Math.max(agent.deadline(limit), store.boot() + settings.timeout());
+        long begun = store.boot();
+        long until = Math.max(agent.deadline(limit), begun + settings.timeout());
         while (!isHeld()) {
             LicenseException cause = failure;
             if (isReleased) throw new IllegalStateException("The checkout is closed.");
             if (cause != null) throw cause;
+            outageNotices.tell();
+            long silent = Math.min(silence.reportedLength(), store.boot() - begun);
+            if (silent > 0 && silent >= serverWait) throw silence.unreachable(silent, null);
             if (store.boot() >= until) checkHeld();
             Thread.sleep(200);
             // A freed seat can be given up while this waits.
             if (!store.get().reclaimed.isEmpty()) wake();
         }
+        outageNotices.forget();
     }
 
     /** What the agent knows now. */
@@ -149,7 +162,10 @@ public final class Checkout implements AutoCloseable {
         if (store.get().reclaimed.isEmpty()) return;
         var outcome = new CompletableFuture<LicenseException>();
         comebacks.add(outcome);
-        while (!outcome.isDone() && renewer.isAlive()) Thread.sleep(20);
+        while (!outcome.isDone() && renewer.isAlive()) {
+            outageNotices.tell();
+            Thread.sleep(20);
+        }
         LicenseException cause = outcome.getNow(null);
         if (cause != null) throw cause;
     }
@@ -170,6 +186,19 @@ public final class Checkout implements AutoCloseable {
         boolean mayHold = isRegistered() || Carried.mayHaveSeats(store.get());
         if (!mayHold || agent.readsOnly() || needsNoServer()) return;
         agent.limitTimeout(RELEASE_TIMEOUT);
+        if (status().licenses().values().stream().anyMatch(license -> license.borrowedUntil().isEmpty())) {
+            sendRelease();
+            return;
+        }
+        // Only a response that got lost can have granted a seat, and its lease ends it. That is not worth a wait.
+        try {
+            silence.within(Silence.Limit.brief(), this::sendRelease);
+        } catch (LicenseException e) {
+            if (!e.isTemporary()) throw e;
+        }
+    }
+
+    private void sendRelease() throws LicenseException, InterruptedException {
         if (settings.ephemeral()) {
             agent.deregister();
             return;
@@ -187,15 +216,19 @@ public final class Checkout implements AutoCloseable {
     private void acquireForWork() throws LicenseException, InterruptedException {
         long begun = store.boot();
         try {
-            acquire(limit);
+            acquireInTime(limit);
         } catch (LicenseException e) {
             if (!e.code().equals(Idleness.SEAT_FREED)) throw e;
-            Set<String> missing = missing(status());
+            Set<String> missing = status().missing(licenses);
             agent.request(licenses.filter(tag -> !missing.contains(tag)).union(borrowed()), Claim.NO_WAIT);
             long until = store.boot() + OTHERS_GIVE_UP_WITHIN;
             while (isDeniedAsFreed() && store.boot() < until) Thread.sleep(20);
-            acquire(limit.minusMillis(store.boot() - begun));
+            acquireInTime(limit.minusMillis(store.boot() - begun));
         }
+    }
+
+    private void acquireInTime(Duration left) throws LicenseException, InterruptedException {
+        silence.within(Silence.Limit.of(Limits.millis(left), serverWait), () -> acquire(left));
     }
 
     private boolean isDeniedAsFreed() {
@@ -219,10 +252,13 @@ public final class Checkout implements AutoCloseable {
                 boolean isTemporary = e.isTemporary() || settings.ephemeral() && e.code().equals("token-exhausted");
                 boolean isHeldOffline = e.isTemporary() && agent.holds(licenses);
                 long left = until - store.boot();
-                if (!wasRemoved && !isHeldOffline && (!isTemporary || left <= 0)) throw e;
+                boolean isOver = left <= 0 || silence.patienceLeft() == 0;
+                if (!wasRemoved && !isHeldOffline && (!isTemporary || isOver)) throw e;
                 Agent.warn(e.getMessage());
                 if (isHeldOffline) break;
-                if (!wasRemoved) Thread.sleep(Math.min(left, Schedule.pause(1000, 10_000, failures)));
+                if (wasRemoved) continue;
+                Thread.sleep(Math.min(Math.min(left, silence.patienceLeft()), Schedule.pause(1000, 10_000, failures)));
+                silence.requirePatience();
             }
         }
         checkHeld();
@@ -275,27 +311,22 @@ public final class Checkout implements AutoCloseable {
         return licenses.missing(borrowed()).isEmpty() && agent.holds(licenses);
     }
 
-    private Set<String> missing(Status status) {
-        return licenses.missing(licenses.filter(status.licenses()::containsKey)
-                .map(tag -> status.licenses().get(tag).count()));
-    }
-
     /** Why a license is missing. A permanent cause comes first. */
     private Optional<Refusal> denial(Status status) {
-        Set<String> missing = missing(status);
+        Set<String> missing = status.missing(licenses);
         return status.refused().stream().filter(denial -> missing.contains(denial.tag()))
                 .min(Comparator.comparing(denial -> TEMPORARY_DENIALS.contains(denial.code())));
     }
 
     private void checkHeld() throws LicenseException {
         Status status = status();
-        String tag = missing(status).stream().findFirst().orElse(null);
+        String tag = status.missing(licenses).stream().findFirst().orElse(null);
         if (tag == null) return;
         Refusal denial = denial(status).orElse(null);
         if (denial != null) throw denied(denial);
         if (store.readsOnly()) store.check();
         String detail = "The license for " + tag + " cannot be used (" + describe(status, tag) + "). "
-                + "Ask your license administrator.";
+                + silence.notice().orElse("Ask your license administrator.");
         throw LicenseException.deniedToUser("not-granted", tag, detail, cause(tag, Optional.empty()));
     }
 

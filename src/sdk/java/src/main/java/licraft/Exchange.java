@@ -5,23 +5,27 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import java.net.URI;
 import java.security.GeneralSecurityException;
 import java.util.HashSet;
-import java.util.LinkedHashMap;
 import java.util.List;
-import java.util.Map;
 import java.util.Set;
 import java.util.UUID;
-import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import licraft.Builder.Settings;
 import licraft.Crypto.Jws;
 
 /** Signs a request, and repeats it until it has an answer or the round is over. One thread uses it at a time. */
 final class Exchange {
+    /** How long a server holds the renewal of a waiter. */
+    private static final long HELD_POLL = 1_000;
+
     private final Settings settings;
     private final Store store;
     private final Http http;
     private final Addresses addresses;
-    private final CountDownLatch closed = new CountDownLatch(1);
+    private final Silence silence;
+    /** A permit ends the pause between two attempts. */
+    private final Semaphore wakeups = new Semaphore(0);
+    private volatile boolean closed;
     private volatile long timeout;
     private int coldAttempts = 2;
     private long retryAfter;
@@ -33,6 +37,7 @@ final class Exchange {
         this.settings = settings;
         this.store = store;
         this.http = http;
+        silence = store.silence;
         addresses = new Addresses(settings);
         timeout = settings.timeout();
     }
@@ -55,11 +60,17 @@ final class Exchange {
     }
 
     boolean isClosed() {
-        return closed.getCount() == 0;
+        return closed;
+    }
+
+    /** Makes the round of another thread try again at once, because a user waits for its end. */
+    void hurry() {
+        wakeups.release();
     }
 
     void close() {
-        closed.countDown();
+        closed = true;
+        hurry();
         http.close();
     }
 
@@ -164,6 +175,11 @@ final class Exchange {
         }
     }
 
+    /** Whether a server has responded since the operator last changed its addresses or its CA. */
+    private boolean hasReachedServer() {
+        return store.get().server.equals(settings.server());
+    }
+
     private String root() {
         return settings.root() == null ? store.get().root : settings.root();
     }
@@ -217,7 +233,11 @@ final class Exchange {
         long sent = store.boot();
         Tls tls = settings.ca().trusted(store.get());
         long time = forTime ? store.get().newest : store.now();
-        var response = http.post(url, request.json().bytes(), tls, time, forTime, addresses.hasOthers(store.get()));
+        Connection connection = http.connection(url, tls, time, forTime);
+        var search = new Routes.Search(addresses.all(store.get()), addresses.hasOthers(store.get()),
+                hasReachedServer() || settings.ephemeral());
+        silence.awaitResponse(url, renewal && store.get().queue != null ? HELD_POLL : 0, store.time());
+        var response = http.post(connection, request.json().bytes(), search);
         store.step();
         String seconds = response.header("retry-after");
         if (seconds.matches("\\d{1,9}")) retryAfter = Long.parseLong(seconds) * 1000;
@@ -236,10 +256,12 @@ final class Exchange {
             }
             if (answer.refused() && (response.status() >= 500 || response.status() == 429 && !renewal)) {
                 String text = answer.body().text("code") + ": " + answer.body().text("detail", "try later");
+                silence.expectFailover();
                 if (response.status() == 429) throw new Failure(Failure.Kind.BUSY, text, null);
                 boolean isElsewhere = answer.refused("standby") || answer.refused("unavailable");
                 throw new Failure(isElsewhere ? Failure.Kind.NO_ANSWER : Failure.Kind.SERVER_ERROR, text, null);
             }
+            silence.end();
             return new Reply(answer, stub, sent);
         } catch (GeneralSecurityException | IllegalArgumentException e) {
             throw new Failure(Failure.Kind.NO_ANSWER, "the answer fails a check: " + e.getMessage(), e);
@@ -249,9 +271,10 @@ final class Exchange {
     private final class Round {
         private final Json body;
         private final Json key;
-        private final Map<URI, String> reasons = new LinkedHashMap<>();
+        private final Set<URI> failed = new HashSet<>();
         private final Set<URI> untrusted = new HashSet<>();
         private final long longestPause;
+        private final long length;
         private long deadline;
         private long quietUntil;
         private boolean needsTime;
@@ -265,16 +288,18 @@ final class Exchange {
             needsTime = body.has("token");
             longestPause = store.get().pace() / (body.is("type", "renew-seats") ? 12 : 6);
             // A report must not hold up the renewal of seats.
-            long length = Math.min(timeout, body.is("type", "report") ? longestPause : State.NEVER);
+            long longest = Math.min(timeout, body.is("type", "report") ? longestPause : State.NEVER);
             State s = store.get();
             long wait = s.claim.waits() ? s.claim.waitsUntil() - store.boot() : Waits.left(s, store.boot());
-            deadline = SystemClocks.awake() + Math.min(length, Math.max(wait, Waits.SHORTEST_ROUND));
+            length = Math.min(longest, Math.max(wait, Waits.SHORTEST_ROUND));
+            deadline = SystemClocks.awake() + length;
         }
 
         Reply run() throws LicenseException, InterruptedException {
             while (true) {
                 long start = SystemClocks.awake();
                 Failure failure = null;
+                wakeups.drainPermits();
                 // The first attempts mostly load classes. They do not shorten the round, unless they time out.
                 boolean cold = coldAttempts > 0;
                 if (cold) coldAttempts--;
@@ -321,31 +346,34 @@ final class Exchange {
             // A busy server is the right one.
             boolean hasUntried = failure.kind != Failure.Kind.BUSY && addresses.next(store.get(), url);
             List<URI> urls = addresses.all(store.get());
-            reasons.put(url, url + ": " + failure.getMessage());
-            String why = String.join("; ", reasons.values());
-            if (failure.kind == Failure.Kind.UNTRUSTED) {
+            failed.add(url);
+            silence.noteFailure(url, failure.getMessage());
+            // If the settings have worked before, a hotel's portal is more likely than a wrong CA, and that passes.
+            boolean hasWrongCa = failure.kind == Failure.Kind.FOREIGN_CERTIFICATE && !hasReachedServer();
+            if (failure.kind == Failure.Kind.UNTRUSTED || hasWrongCa) {
                 untrusted.add(url);
             } else {
                 untrusted.remove(url);
             }
             if (untrusted.containsAll(urls)) {
-                throw new LicenseException("untrusted", "The server is not the expected one (" + why
-                        + "). Check the address, the TLS authority and the vendor root.", failure);
+                String why = silence.failures();
+                silence.end();
+                throw new LicenseException("untrusted", "The settings do not fit the server: " + why + ".", failure);
             }
             quietUntil = Math.max(quietUntil, SystemClocks.awake() + retryAfter);
+            long patience = silence.patienceLeft();
             long pause = 0;
             // After an error of the server, the next address may lead to the same node.
             if (!hasUntried || failure.kind == Failure.Kind.SERVER_ERROR) {
-                long backoff = Schedule.pause(100, 10_000, pauses++);
+                long backoff = Math.min(patience, Schedule.pause(100, 10_000, pauses++));
                 pause = Math.min(longestPause, Math.max(quietUntil - SystemClocks.awake(), backoff));
             }
+            boolean isOver = SystemClocks.awake() + pause >= deadline || patience == 0;
             // Even in a short round, each address has one attempt.
-            boolean untried = !reasons.containsKey(urls.get(0)) && pause < timeout;
-            if (SystemClocks.awake() + pause >= deadline && !untried) {
-                throw new LicenseException("unreachable", "The license server gave no usable answer (" + why
-                        + "). Check the server and the network, or try later.", failure);
-            }
-            if (closed.await(pause, TimeUnit.MILLISECONDS)) throw LicenseException.closed();
+            boolean untried = !failed.contains(urls.get(0)) && pause < timeout && !silence.endsAttempts();
+            if (isOver && !untried || pause > patience) throw silence.failRound(length, failure);
+            if (!closed) wakeups.tryAcquire(pause, TimeUnit.MILLISECONDS);
+            if (closed) throw LicenseException.closed();
         }
     }
 }

@@ -1,17 +1,9 @@
 package licraft;
 
-import static java.nio.charset.StandardCharsets.UTF_8;
-
-import java.io.BufferedInputStream;
 import java.io.ByteArrayOutputStream;
 import java.io.EOFException;
 import java.io.IOException;
 import java.io.InputStream;
-import java.net.InetAddress;
-import java.net.InetSocketAddress;
-import java.net.Proxy;
-import java.net.Socket;
-import java.net.SocketTimeoutException;
 import java.net.URI;
 import java.util.HashMap;
 import java.util.Locale;
@@ -21,8 +13,6 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
-import javax.net.ssl.SSLSocket;
-import javax.net.ssl.SSLSocketFactory;
 
 /**
  * HTTP/1.1 on one kept connection. The clients of the JDK do not fit: they need a setting of the whole JVM for a
@@ -30,14 +20,17 @@ import javax.net.ssl.SSLSocketFactory;
  */
 final class Http {
     static final int MAX_BODY = 4 << 20;
-    private static final int WAIT = 2_000;
-    /** For the first connection to one of several addresses. A server that is farther away gets WAIT next time. */
-    private static final int FIRST_TRY = 400;
-    /** Before its response to CONNECT, a proxy looks up the server and connects to it. */
-    private static final int TUNNEL_WAIT = 4_000;
-    private static final int TOTAL = 10_000;
+    /** The timeout of one attempt. */
+    static final int TOTAL = 10_000;
+    /** The header with the authentication schemes of a proxy. It can be repeated. */
+    static final String CHALLENGES = "proxy-authenticate";
+    private static final int MAX_LINE = 16_384;
+    /** A time limit leaves the last attempt this long, so that it shows more than its own timeout. */
+    private static final long LAST_ATTEMPT = 300;
+    private static final long LOOK_AT_LIMIT = 100;
 
-    private final ProxyChoice proxies;
+    private final Routes routes;
+    private final Silence silence;
     private volatile Connection kept;
     private volatile FutureTask<Response> running;
     private volatile boolean closed;
@@ -52,20 +45,30 @@ final class Http {
         }
     }
 
-    Http(ProxyChoice proxies) {
-        this.proxies = proxies;
+    Http(ProxyChoice proxies, Silence silence) {
+        routes = new Routes(proxies);
+        this.silence = silence;
     }
 
-    /** One attempt. It has its own thread, because name lookups and sockets know no interrupt and no deadline. */
-    Response post(URI url, byte[] body, Tls tls, long time, boolean forTime, boolean hasOthers)
-            throws Failure, LicenseException, InterruptedException {
+    /** The connection for the next {@link #post}: the kept one, or one that is not open yet. */
+    Connection connection(URI url, Tls tls, long time, boolean forTime) {
         Connection old = kept;
         boolean reuse = old != null && !forTime && old.isUsable(url, time);
         if (old != null && !reuse) old.end();
-        Connection connection = reuse ? old : new Connection(url, tls.new Check(time, forTime));
-        connection.wasForTime = forTime;
-        var task = new FutureTask<>(() -> connection.post(body, hasOthers ? FIRST_TRY : WAIT));
+        Connection connection = reuse ? old : new Connection(url, tls.new Check(time, forTime), silence);
+        connection.noteRequest(forTime);
         kept = connection;
+        return connection;
+    }
+
+    /** One attempt. It has its own thread, because name lookups and sockets know no interrupt and no deadline. */
+    Response post(Connection connection, byte[] body, Routes.Search search)
+            throws Failure, LicenseException, InterruptedException {
+        boolean isReused = connection.isOpen();
+        var task = new FutureTask<>(() -> {
+            if (!isReused) routes.open(connection, search);
+            return connection.post(body);
+        });
         running = task;
         boolean keep = false;
         try {
@@ -74,143 +77,40 @@ final class Http {
             var thread = new Thread(task, "licraft-attempt");
             thread.setDaemon(true);
             thread.start();
-            Response response = task.get(TOTAL, TimeUnit.MILLISECONDS);
+            Response response = await(task);
+            if (response.status < 500) routes.noteService();
             // After an error, a new connection can lead to another node.
             keep = response.status < 500 && !response.header("connection").contains("close");
             return response;
         } catch (CancellationException e) {
             throw LicenseException.closed();
-        } catch (TimeoutException e) {
-            throw new Failure(Failure.Kind.TIMEOUT, "the answer took more than 10 seconds", e);
         } catch (ExecutionException e) {
-            if (e.getCause() instanceof LicenseException refusal) throw refusal;
             if (e.getCause() instanceof Error error) throw error;
-            throw failure(e.getCause(), reuse);
+            if (e.getCause() instanceof Failure failure) throw failure;
+            Failure failure = connection.failure(e.getCause());
+            if (!isReused || failure.kind != Failure.Kind.NO_ANSWER) throw failure;
+            throw new Failure(Failure.Kind.STALE_CONNECTION, failure.getMessage(), failure);
         } finally {
             if (!keep) connection.end();
         }
     }
 
-    private static Failure failure(Throwable error, boolean reused) {
-        var kind = reused ? Failure.Kind.STALE_CONNECTION : Failure.Kind.NO_ANSWER;
-        for (Throwable cause = error; cause != null; cause = cause.getCause()) {
-            if (cause instanceof Failure failure) return failure;
-            if (cause instanceof SocketTimeoutException) kind = Failure.Kind.TIMEOUT;
+    private Response await(FutureTask<Response> task) throws Failure, ExecutionException, InterruptedException {
+        long begun = SystemClocks.awake();
+        while (true) {
+            try {
+                return task.get(LOOK_AT_LIMIT, TimeUnit.MILLISECONDS);
+            } catch (TimeoutException e) {
+                long age = SystemClocks.awake() - begun;
+                if (age >= TOTAL || age >= LAST_ATTEMPT && silence.endsAttempts()) throw Failure.timeout(e);
+            }
         }
-        return new Failure(kind, error.toString(), error);
     }
 
     void close() {
         closed = true;
         if (running != null) running.cancel(false);
         if (kept != null) kept.end();
-    }
-
-    private final class Connection {
-        private final URI url;
-        private final Tls.Check check;
-        private final SSLSocketFactory factory;
-        /** Its last request was for the time, so its chain has not been checked at the time of the agent. */
-        private boolean wasForTime;
-        private volatile Socket plain;
-        private volatile boolean ended;
-        private SSLSocket socket;
-        private InputStream in;
-        private int roundTrip;
-
-        Connection(URI url, Tls.Check check) {
-            this.url = url;
-            this.check = check;
-            factory = check.factory();
-        }
-
-        boolean isUsable(URI target, long time) {
-            return !ended && url.equals(target) && (!wasForTime || check.passesAt(time));
-        }
-
-        Response post(byte[] body, int connectWait) throws IOException, LicenseException {
-            int port = url.getPort() < 0 ? 443 : url.getPort();
-            String host = url.getHost() + ":" + port;
-            if (socket == null) {
-                URI proxy = proxies.forHost(url.getHost());
-                long begun = SystemClocks.awake();
-                if (proxy == null) connect(url.getHost(), port, connectWait);
-                else tunnel(proxy, host);
-                long connected = SystemClocks.awake();
-                handshake(port);
-                // Each of the two steps takes at least one round trip. The faster one counts, so that a lost packet
-                // does not delay the next failover.
-                roundTrip = (int) Math.min(WAIT, Math.min(connected - begun, SystemClocks.awake() - connected));
-            }
-            String path = url.getRawPath().length() > 1 ? url.getRawPath() : "/SmartTransport";
-            socket.getOutputStream().write(("POST " + path + " HTTP/1.1\r\nHost: " + host
-                    + "\r\nContent-Type: application/jose+json\r\nContent-Length: " + body.length + "\r\n\r\n"
-                    + new String(body, UTF_8)).getBytes(UTF_8));
-            // The server holds a waiter's renewal for a second, and the round trip comes on top.
-            socket.setSoTimeout(WAIT + roundTrip);
-            in.mark(1);
-            if (in.read() < 0) throw new EOFException("the connection was closed without an answer");
-            in.reset();
-            socket.setSoTimeout(TOTAL);
-            return read(in);
-        }
-
-        private void connect(String host, int port, int wait) throws IOException {
-            IOException last = null;
-            for (InetAddress address : InetAddress.getAllByName(host)) {
-                plain = new Socket(Proxy.NO_PROXY);
-                try {
-                    if (ended) throw new IOException("the attempt is over");
-                    plain.connect(new InetSocketAddress(address, port), wait);
-                    plain.setTcpNoDelay(true);
-                    // This limits each wait for the other side. The work of a cold JVM does not count.
-                    plain.setSoTimeout(WAIT);
-                    return;
-                } catch (IOException e) {
-                    plain.close();
-                    if (last != null) e.addSuppressed(last);
-                    last = e;
-                }
-            }
-            throw new IOException("cannot connect to " + host + ":" + port + ": " + last.getMessage(), last);
-        }
-
-        private void tunnel(URI proxy, String host) throws IOException, LicenseException {
-            connect(proxy.getHost(), proxy.getPort() < 0 ? 80 : proxy.getPort(), WAIT);
-            String login = proxy.getUserInfo() == null ? ""
-                    : "Proxy-Authorization: Basic " + Crypto.base64(proxy.getUserInfo().getBytes(UTF_8)) + "\r\n";
-            plain.getOutputStream().write(
-                    ("CONNECT " + host + " HTTP/1.1\r\nHost: " + host + "\r\n" + login + "\r\n").getBytes(UTF_8));
-            plain.setSoTimeout(TUNNEL_WAIT);
-            int status = head(plain.getInputStream()).status;
-            plain.setSoTimeout(WAIT);
-            if (status == 407) {
-                throw new LicenseException("untrusted", "The proxy " + proxy.getHost()
-                        + " needs a valid name and password. Give them as http://NAME:PASSWORD@HOST:PORT.");
-            }
-            if (status / 100 != 2) throw new IOException("the proxy has answered with status " + status);
-        }
-
-        private void handshake(int port) throws IOException {
-            String name = url.getHost().replace("[", "").replace("]", "");
-            socket = (SSLSocket) factory.createSocket(plain, name, port, true);
-            var parameters = socket.getSSLParameters();
-            parameters.setProtocols(new String[] {"TLSv1.3", "TLSv1.2"});
-            parameters.setEndpointIdentificationAlgorithm("HTTPS");
-            socket.setSSLParameters(parameters);
-            socket.startHandshake();
-            in = new BufferedInputStream(socket.getInputStream());
-        }
-
-        /** Closes the plain socket, because closing TLS can block. */
-        void end() {
-            ended = true;
-            try {
-                if (plain != null) plain.close();
-            } catch (IOException e) {
-                Agent.warn("Cannot close the connection to " + url + ": " + e + ". It is not used again.");
-            }
-        }
     }
 
     /** Reads one answer. */
@@ -220,7 +120,8 @@ final class Http {
         return new Response(head.status, head.headers, body(in, head));
     }
 
-    private static Response head(InputStream in) throws IOException {
+    /** Reads an answer up to its body. Names and values are in lower case. */
+    static Response head(InputStream in) throws IOException {
         String first = line(in);
         if (!first.matches("HTTP/1\\.[01] \\d{3}( .*)?")) throw new IOException("the answer is not HTTP");
         return new Response(Integer.parseInt(first.substring(9, 12)), headers(in), new byte[0]);
@@ -231,7 +132,11 @@ final class Http {
         for (String line; !(line = line(in)).isEmpty(); ) {
             String[] parts = line.toLowerCase(Locale.ROOT).split(":", 2);
             if (parts.length < 2 || headers.size() > 100) throw new IOException("the HTTP headers are not valid");
-            headers.put(parts[0], parts[1].strip());
+            String value = parts[1].strip();
+            boolean isRepeated = parts[0].equals(CHALLENGES) && headers.containsKey(CHALLENGES);
+            if (isRepeated) value = headers.get(CHALLENGES) + ", " + value;
+            if (value.length() > MAX_LINE) throw new IOException("the HTTP headers are too long");
+            headers.put(parts[0], value);
         }
         return headers;
     }
@@ -267,7 +172,7 @@ final class Http {
     private static String line(InputStream in) throws IOException {
         var line = new StringBuilder();
         for (int c; (c = in.read()) != '\n'; line.append((char) c)) {
-            if (c < 0 || line.length() > 16_384) throw new IOException("a line of the answer is cut off or too long");
+            if (c < 0 || line.length() > MAX_LINE) throw new IOException("a line of the answer is cut off or too long");
         }
         return line.toString().strip();
     }

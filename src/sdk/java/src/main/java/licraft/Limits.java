@@ -2,6 +2,9 @@ package licraft;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
+import java.time.Duration;
+import java.util.concurrent.TimeUnit;
+
 /** Checks values before they are stored. The server would refuse a stored mistake again and again. */
 final class Limits {
     static final long MAX_COUNT = 1L << 40;
@@ -16,6 +19,11 @@ final class Limits {
             throw new IllegalArgumentException("The " + what + " has a control character. Remove it.");
         }
         return text;
+    }
+
+    /** The milliseconds of a wait. Even the end of the longest one is an exact number in JSON. */
+    static long millis(Duration wait) {
+        return Math.max(0, Math.min(State.NEVER / 4, TimeUnit.MILLISECONDS.convert(wait)));
     }
 
     static long number(String what, long value, long min, long max) {

@@ -7,34 +7,42 @@ import java.util.Locale;
 
 /** An HTTP proxy or null, and the hosts, domains and subnets that are reached without it. */
 record ProxyChoice(URI address, List<String> exceptions) {
-    private static final String VARIABLE = "LICRAFT_PROXY";
+    static final String VARIABLE = "LICRAFT_PROXY";
     private static final String EXCEPTIONS_VARIABLE = "LICRAFT_NO_PROXY";
 
-    /** HTTPS_PROXY is ignored: it usually leads to the internet, and the license server is in the local network. */
+    /** The product's setting, which can be null, or else the operator's. See also {@link CompanyProxy}. */
     static ProxyChoice of(URI setting) {
         String text = variable(VARIABLE);
         if (setting != null || text.isEmpty()) return new ProxyChoice(setting, List.of());
         return new ProxyChoice(parse(text), Arrays.stream(variable(EXCEPTIONS_VARIABLE).split(","))
-                .map(String::strip).filter(entry -> !entry.isEmpty()).map(ProxyChoice::exception).toList());
+                .map(String::strip).filter(entry -> !entry.isEmpty()).map(ProxyChoice::checkedException).toList());
     }
 
     /** Null for a direct connection. */
     URI forHost(String host) {
-        for (String name : exceptions) {
-            if (name.equals("*") || ("." + bare(host)).endsWith("." + name)) return null;
-            Subnet subnet = Subnet.parse(name);
-            if (subnet != null && subnet.contains(bare(host))) return null;
-        }
-        return address;
+        return isExempt(host, exceptions) ? null : address;
     }
 
-    private static String variable(String name) {
+    static boolean isExempt(String host, List<String> exceptions) {
+        for (String name : exceptions) {
+            if (name.equals("*") || ("." + bare(host)).endsWith("." + name)) return true;
+            Subnet subnet = Subnet.parse(name);
+            if (subnet != null && subnet.contains(bare(host))) return true;
+        }
+        return false;
+    }
+
+    static int port(URI proxy) {
+        return proxy.getPort() < 0 ? 80 : proxy.getPort();
+    }
+
+    static String variable(String name) {
         String value = System.getenv(name);
         return value == null ? "" : value.strip();
     }
 
     /** No error quotes the text, because it can have a password. */
-    private static URI parse(String text) {
+    static URI parse(String text) {
         String message = VARIABLE + " is not valid. Write it as http://HOST:PORT or http://NAME:PASSWORD@HOST:PORT.";
         // After an unescaped "/" in a password, the start of the login would be taken for the host.
         if (!text.matches("\\w+://[^/?#]+/*")) throw new IllegalArgumentException(message);
@@ -45,14 +53,20 @@ record ProxyChoice(URI address, List<String> exceptions) {
         }
     }
 
-    private static String exception(String entry) {
+    /** The host, domain or subnet that an entry names, or null. */
+    static String exception(String entry) {
         String name = bare(entry.startsWith("*.") ? entry.substring(2) : entry);
-        if (name.matches("[-\\w.]+|\\*") || Subnet.parse(name) != null) return name;
+        return name.matches("[-\\w.]+|\\*") || Subnet.parse(name) != null ? name : null;
+    }
+
+    private static String checkedException(String entry) {
+        String name = exception(entry);
+        if (name != null) return name;
         throw new IllegalArgumentException(EXCEPTIONS_VARIABLE + " is not valid. Write hosts, domains and subnets"
                 + " such as 10.0.0.0/8, with commas between them and without ports.");
     }
 
-    private static String bare(String host) {
+    static String bare(String host) {
         return host.replaceAll("^[.\\[]+|[.\\]]+$", "").toLowerCase(Locale.ROOT);
     }
 }

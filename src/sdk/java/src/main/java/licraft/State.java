@@ -175,6 +175,21 @@ final class State {
         return peers.stream().anyMatch(peer -> peer.description().is("release", last)) ? last : settings.release();
     }
 
+    /** Whether a server has responded to another process since this one had that state. */
+    boolean showsResponseAfter(State before) {
+        // Processes without a boot id convert the start of a lease, and can differ by milliseconds.
+        boolean isRenewed = newestLease() > before.newestLease() + 100;
+        return newest > before.newest || isRenewed || before.waitsInOutage() && !waitsInOutage();
+    }
+
+    private long newestLease() {
+        return leases.values().stream().mapToLong(Lease::start).max().orElse(-NEVER);
+    }
+
+    private boolean waitsInOutage() {
+        return queue != null && queue.outage != null;
+    }
+
     /** The instance id, or null. */
     String instance() {
         return registration.text("instance", null);

@@ -4,6 +4,7 @@ import java.time.Instant;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 
 /**
  * What the agent knows at one moment.
@@ -15,10 +16,19 @@ import java.util.Optional;
  * @param enforceFrom out of compliance: the product must restrict nothing before this
  * @param pending whether a request has no outcome yet
  * @param stopped the licenses that were granted but do not count now, by tag; each tells its reason
+ * @param outage while no server answers: since when, what that means for the product, and which servers were tried
  */
 public record Status(State state, Instant time, Optional<Registration> registration, Map<String, License> licenses,
         List<Refusal> refused, Optional<Instant> nextContact, Optional<Instant> expires, Optional<Instant> enforceFrom,
-        boolean pending, Usage usage, Map<String, License> stopped) {
+        boolean pending, Usage usage, Map<String, License> stopped, Optional<String> outage) {
+
+    /** A status without an outage. */
+    public Status(State state, Instant time, Optional<Registration> registration, Map<String, License> licenses,
+            List<Refusal> refused, Optional<Instant> nextContact, Optional<Instant> expires,
+            Optional<Instant> enforceFrom, boolean pending, Usage usage, Map<String, License> stopped) {
+        this(state, time, registration, licenses, refused, nextContact, expires, enforceFrom, pending, usage, stopped,
+                Optional.empty());
+    }
 
     /** A status without stopped licenses. */
     public Status(State state, Instant time, Optional<Registration> registration, Map<String, License> licenses,
@@ -30,6 +40,16 @@ public record Status(State state, Instant time, Optional<Registration> registrat
     /** Whether the authorization has expired, or the enforcement date has come. */
     public boolean mayRestrict() {
         return state == State.EXPIRED || enforceFrom.filter(from -> !time.isBefore(from)).isPresent();
+    }
+
+    Status withOutage(String line) {
+        return new Status(state, time, registration, licenses, refused, nextContact, expires, enforceFrom, pending,
+                usage, stopped, Optional.of(line));
+    }
+
+    /** The tags of which the product has too few. */
+    Set<String> missing(Counts wanted) {
+        return wanted.missing(wanted.filter(licenses::containsKey).map(tag -> licenses.get(tag).count()));
     }
 
     /** The state of the whole product. */

@@ -22,6 +22,7 @@ final class Store {
     /** Two first states would have two serial numbers. */
     private static final long FIRST_STATE_PATIENCE = 30_000;
 
+    final Silence silence;
     private final Timekeeper clock;
     private final Settings settings;
     private final Folder folder;
@@ -43,7 +44,8 @@ final class Store {
     }
 
     /** It fails only if there is no state to go on with. */
-    Store(Path path, Timekeeper clock, Settings settings) throws LicenseException {
+    Store(Path path, Timekeeper clock, Settings settings, Silence silence) throws LicenseException {
+        this.silence = silence;
         this.clock = clock;
         this.settings = settings;
         folder = new Folder(path);
@@ -148,6 +150,7 @@ final class Store {
             if (newLeases != null) leases.apply(newLeases, next, new Rules(settings).sameUser(next));
             if (next.registering.object("body").has("token")) next.leases = Map.of();
             next.isShared = true;
+            if (next.showsResponseAfter(state)) silence.end();
             state = next;
         } catch (LicenseException e) {
             readFailure = e;

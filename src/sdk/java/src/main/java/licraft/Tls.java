@@ -12,6 +12,8 @@ import java.util.Collection;
 import java.util.Date;
 import java.util.List;
 import java.util.Set;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 import javax.net.ssl.CertPathTrustManagerParameters;
 import javax.net.ssl.KeyManager;
 import javax.net.ssl.SSLContext;
@@ -21,6 +23,7 @@ import javax.net.ssl.SSLSocketFactory;
 import javax.net.ssl.TrustManager;
 import javax.net.ssl.TrustManagerFactory;
 import javax.net.ssl.X509ExtendedTrustManager;
+import javax.security.auth.x500.X500Principal;
 
 /** The TLS authorities. The JDK checks the chain and the name. The dates are checked at the time of the agent. */
 record Tls(List<String> fingerprints, List<X509Certificate> certificates) {
@@ -96,6 +99,26 @@ record Tls(List<String> fingerprints, List<X509Certificate> certificates) {
         manager.checkServerTrusted(path.toArray(new X509Certificate[0]), type, socket);
     }
 
+    /** The issuer tells the user what is in the way. */
+    private static Failure foreign(X509Certificate leaf, SSLSocket socket) {
+        return new Failure(Failure.Kind.FOREIGN_CERTIFICATE, "its certificate was issued by \""
+                + shortName(leaf.getIssuerX500Principal()) + "\", and not by the CA in the connection string. Log in if"
+                + " this network has a portal. If it inspects TLS, ask the network team to exempt "
+                + socket.getHandshakeSession().getPeerHost()
+                + ". If the server was replaced, ask for its connection string", null);
+    }
+
+    /** The common name, or else the organization. A stranger has chosen it, so it is cut to one short line. */
+    static String shortName(X500Principal issuer) {
+        for (String type : List.of("CN", "O")) {
+            // In the form of RFC 2253, a backslash escapes a separator.
+            Matcher part = Pattern.compile("(?:^|(?<!\\\\)[,+])" + type + "=((?:[^,+\\\\]|\\\\.){1," + Limits.MAX_TEXT + "})")
+                    .matcher(issuer.getName());
+            if (part.find()) return part.group(1).replaceAll("\\\\(.)", "$1").replaceAll("\\p{Cc}", "");
+        }
+        return "";
+    }
+
     /** The check of one connection. */
     final class Check extends X509ExtendedTrustManager {
         private final long time;
@@ -129,9 +152,11 @@ record Tls(List<String> fingerprints, List<X509Certificate> certificates) {
         @Override
         public void checkServerTrusted(X509Certificate[] chain, String type, Socket socket)
                 throws CertificateException {
-            GeneralSecurityException refusal = new CertificateException("it comes from another authority");
+            List<List<X509Certificate>> paths = paths(chain);
+            if (paths.isEmpty()) throw new CertificateException(foreign(chain[0], (SSLSocket) socket));
+            GeneralSecurityException refusal = null;
             Failure wrongDates = null;
-            for (var path : paths(chain)) {
+            for (var path : paths) {
                 long from = Long.MIN_VALUE;
                 long to = Long.MAX_VALUE;
                 for (var certificate : chain) {

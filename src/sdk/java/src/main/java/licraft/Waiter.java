@@ -17,6 +17,7 @@ record Waiter(Agent agent, Store store, Counts licenses, long until) {
         while (store.get().claim.waits() && !givesUp.getAsBoolean()) {
             if (agent.isClosed()) throw LicenseException.closed();
             if (store.readsOnly()) store.check();
+            store.silence.requirePatience();
             long due = agent.due().toMillis();
             if (due == 0) maintain();
             else Thread.sleep(Math.min(due, LOOK_EVERY));
@@ -30,11 +31,15 @@ record Waiter(Agent agent, Store store, Counts licenses, long until) {
         return !store.get().claim.waits() && !agent.holds(licenses);
     }
 
+    private boolean hasNoPatience() {
+        return store.silence.patienceLeft() == 0;
+    }
+
     private void join() throws LicenseException, InterruptedException {
         try {
             agent.request(licenses, until);
         } catch (LicenseException e) {
-            if (!e.isTemporary() || hasFailed()) throw e;
+            if (!e.isTemporary() || hasFailed() || hasNoPatience()) throw e;
             Agent.warn(e.getMessage());
         }
     }
@@ -43,7 +48,7 @@ record Waiter(Agent agent, Store store, Counts licenses, long until) {
         try {
             agent.maintain();
         } catch (LicenseException e) {
-            if (hasFailed() || agent.isClosed()) throw e;
+            if (hasFailed() || agent.isClosed() || hasNoPatience()) throw e;
             Agent.warn(e.getMessage());
         }
     }
