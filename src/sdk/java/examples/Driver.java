@@ -110,6 +110,10 @@ public final class Driver {
                     checkout.ensure();
                     yield "ok";
                 }
+                case "checkout-borrow" -> {
+                    checkout.borrow(Integer.parseInt(words[1]));
+                    yield "ok";
+                }
                 case "idle" -> {
                     checkout.idle();
                     yield "ok";

@@ -168,9 +168,24 @@ public final class Agent implements AutoCloseable {
         return call(State.NEVER, requests::returnSeatsLocally, requests::returnSeats);
     }
 
-    /** Like {@link #request}, for use without a network. With 0 days, it only gives back. */
+    /**
+     * Like {@link #request}, for use without a network. With 0 days, it only gives back, and fails if another process
+     * of the product uses the license.
+     */
     public Status borrow(int days, Map<String, ? extends Number> counts) throws LicenseException, InterruptedException {
         return online(() -> engine.send("authorize", borrowing(days, counts)));
+    }
+
+    /** Like {@link #request}, but all borrowed licenses become ordinary ones. An older server keeps them borrowed. */
+    void endBorrowing(Counts licenses) throws LicenseException, InterruptedException {
+        online(() -> engine.send("authorize",
+                s -> rules.endBorrowing(s, inheritance.subtractFrom(licenses, s), store.boot())));
+    }
+
+    /** Succeeds if a server responds. */
+    void probe() throws LicenseException, InterruptedException {
+        exchange.hurry();
+        online(engine::probe);
     }
 
     /** Replaces the key of the product and its ID certificate. Older backups of the folder become useless. */
@@ -419,9 +434,14 @@ public final class Agent implements AutoCloseable {
         return s -> rules.register(s, checked(token));
     }
 
-    private Consumer<State> borrowing(int days, Map<String, ? extends Number> counts) {
+    private Consumer<State> borrowing(int days, Map<String, ? extends Number> counts) throws LicenseException {
         Limits.number("number of days", days, 0, Integer.MAX_VALUE);
         Counts licenses = Counts.checked(counts);
+        Optional<String> shared = Claims.borrowedForOthers(store.get(), licenses, store.boot());
+        if (days == 0 && shared.isPresent()) {
+            throw new LicenseException("invalid", shared.get() + " stays borrowed: another process of the product is"
+                    + " using it. Return it there, or close that process first.");
+        }
         return s -> rules.borrow(s, licenses, days, store.now(), store.boot());
     }
 

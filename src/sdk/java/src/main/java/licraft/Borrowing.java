@@ -1,29 +1,111 @@
 package licraft;
 
 import java.time.temporal.ChronoUnit;
+import java.util.Optional;
+import java.util.OptionalInt;
 import licraft.Status.License;
 import licraft.Status.Refusal;
 
-/** {@code LICRAFT_BORROW}, with which a user makes a checkout borrow its licenses. */
-final class Borrowing {
+/** Borrows and returns the licenses of a checkout, for a user who waits for the result. */
+record Borrowing(Agent agent, Counts licenses) {
+    /** The number of days for which a checkout borrows. With 0, it returns what it has borrowed. */
     static final String VARIABLE = "LICRAFT_BORROW";
     /** No license policy allows a longer period. */
-    private static final int MAX_DAYS = 365;
+    static final int MAX_DAYS = 365;
 
-    private Borrowing() {}
-
-    /** The value of the variable, or 0 if it is empty. */
-    static int days() throws LicenseException {
+    /** The value of the variable, unless it is empty. */
+    static OptionalInt days() throws LicenseException {
         String value = System.getenv().getOrDefault(VARIABLE, "").strip();
-        if (value.isEmpty()) return 0;
-        int days = value.matches("\\+?\\d{1,9}") ? Integer.parseInt(value) : 0;
-        if (days >= 1 && days <= MAX_DAYS) return days;
-        throw new LicenseException("invalid", VARIABLE + ": \"" + value + "\" is not a number of days from 1 to "
+        if (value.isEmpty()) return OptionalInt.empty();
+        boolean isValid = value.matches("\\+?\\d{1,9}") && Integer.parseInt(value) <= MAX_DAYS;
+        if (isValid) return OptionalInt.of(Integer.parseInt(value));
+        throw new LicenseException("invalid", VARIABLE + ": \"" + value + "\" is not a number of days from 0 to "
                 + MAX_DAYS + ". Correct it, or unset it.");
     }
 
+    /** All borrowed licenses that the product can use, including those of other checkouts. */
+    Counts borrowed() {
+        return agent.store.current().borrowed().filter(tag -> agent.count(tag) > 0);
+    }
+
+    /** Borrowed licenses must work offline. */
+    boolean needsNoServer() {
+        return licenses.missing(borrowed()).isEmpty() && agent.holds(licenses);
+    }
+
+    boolean usesJobSeats() {
+        return agent.settings.ephemeral() || !licenses.map(agent::inherited).isEmpty();
+    }
+
+    /** Returns why one of the licenses is not borrowed. */
+    Optional<Refusal> borrow(int days) throws LicenseException, InterruptedException {
+        requireServer("Nothing was borrowed.");
+        return request(days).refused().stream().filter(denial -> licenses.has(denial.tag())).findFirst();
+    }
+
+    /** Returns all borrowed licenses, and keeps those of the checkout in use. The result is what to tell the user. */
+    Optional<String> end() throws LicenseException, InterruptedException {
+        State s = agent.store.current();
+        // After a request to borrow without a response, any license can be a borrowed one.
+        Counts borrowed = s.limit == State.NEVER ? borrowed() : borrowed().union(licenses);
+        if (borrowed.isEmpty()) return Optional.empty();
+        String tags = String.join(", ", borrowed.byTag().keySet());
+        requireServer(tags + " stays borrowed.");
+        agent.endBorrowing(licenses);
+        Counts kept = borrowed();
+        if (!kept.isEmpty()) {
+            // A server before release 0.7.0 needs two requests. Between them, a waiter can get the seat.
+            agent.borrow(0, licenses.filter(tag -> !kept.has(tag)).byTag());
+            agent.request(licenses, Claim.NO_WAIT);
+        }
+        return Optional.of(tags + " is no longer borrowed.");
+    }
+
+    /**
+     * Does what the variable asks for, with the licenses that the checkout has just got, because a request to borrow
+     * cannot wait in the queue. After a denial, the product works on with its lease.
+     */
+    void obeyVariable(int days) throws LicenseException, InterruptedException {
+        if (days == 0) {
+            end().ifPresent(Agent::warn);
+            return;
+        }
+        if (needsNoServer()) return;
+        if (usesJobSeats()) {
+            Agent.warn(VARIABLE + " is ignored, because a job cannot borrow.");
+            return;
+        }
+        if (agent.status().pending()) {
+            Agent.warn(VARIABLE + " is ignored, because no server responds.");
+            return;
+        }
+        try {
+            Status status = request(days);
+            for (String tag : licenses.byTag().keySet()) Agent.warn(notice(status, tag));
+        } catch (LicenseException e) {
+            Agent.warn("Borrowing has failed: " + e.getMessage());
+        }
+    }
+
+    private Status request(int days) throws LicenseException, InterruptedException {
+        return agent.borrow(days, licenses.union(borrowed()).byTag());
+    }
+
+    /**
+     * Fails soon unless a server responds. A request that has failed stays open, and the agent would carry it out
+     * later, although the user was told that nothing has changed.
+     */
+    private void requireServer(String unchanged) throws LicenseException, InterruptedException {
+        try {
+            agent.store.silence.within(Silence.Limit.of(0, 0), agent::probe);
+        } catch (LicenseException e) {
+            if (!e.isTemporary()) throw e;
+            throw new LicenseException(e.code(), e.getMessage() + " " + unchanged, e);
+        }
+    }
+
     /** What to tell the user after a request to borrow a license. */
-    static String notice(Status status, String tag) {
+    private static String notice(Status status, String tag) {
         for (Refusal denial : status.refused()) {
             if (denial.tag().equals(tag)) return tag + " is not borrowed: " + denial.detail();
         }

@@ -13,6 +13,7 @@ import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.OptionalInt;
 
 /** The settings of an agent, from {@link Agent#builder}. A bad value throws IllegalArgumentException. */
 public final class Builder {
@@ -235,8 +236,8 @@ public final class Builder {
 
     /**
      * Registers if needed, and gets all of these licenses. It waits up to the limit for seats and for the server.
-     * With a token for jobs, it runs as a job and ignores the directory. If {@code LICRAFT_BORROW} is set, it
-     * borrows the licenses for that many days.
+     * With a token for jobs, it runs as a job and ignores the directory. If {@code LICRAFT_BORROW} is set, it does
+     * what {@link Checkout#borrow} does.
      *
      * @throws LicenseException also if a license is denied, with the code of the denial; nothing is held then
      */
@@ -244,7 +245,7 @@ public final class Builder {
             throws LicenseException, InterruptedException {
         Objects.requireNonNull(limit, "limit");
         Counts counts = Counts.checked(licenses);
-        int borrowDays = Borrowing.days();
+        OptionalInt borrowDays = Borrowing.days();
         Path directory = directory();
         Lookup found = findServer(directory);
         // Inside `licraft agent run`, a product without a connection string uses the seats of that job, and leaves no

@@ -4,6 +4,7 @@ import java.time.Duration;
 import java.util.Comparator;
 import java.util.HashSet;
 import java.util.Optional;
+import java.util.OptionalInt;
 import java.util.Set;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CompletableFuture;
@@ -33,6 +34,7 @@ public final class Checkout implements AutoCloseable {
     private final Thread renewer = new Thread(this::renew, "licraft-checkout");
     private final Duration limit;
     private final long serverWait;
+    private final Borrowing borrowing;
     private final Silence silence;
     private final OutageNotices outageNotices;
     /** The notices in the log. */
@@ -52,19 +54,20 @@ public final class Checkout implements AutoCloseable {
         this.licenses = licenses;
         store = agent.store;
         settings = agent.settings;
+        borrowing = new Borrowing(agent, licenses);
         silence = store.silence;
         outageNotices = new OutageNotices(silence);
     }
 
     /** Takes over the agent, and closes it after a failure. */
-    static Checkout open(Agent agent, Duration limit, long serverWait, Counts licenses, int borrowDays)
+    static Checkout open(Agent agent, Duration limit, long serverWait, Counts licenses, OptionalInt borrowDays)
             throws LicenseException, InterruptedException {
         var checkout = new Checkout(agent, limit, serverWait, licenses);
         boolean opened = false;
         try {
             checkout.outageNotices.tellDuring(() -> {
                 checkout.acquireForWork();
-                if (borrowDays > 0) checkout.borrowHeld(borrowDays);
+                if (borrowDays.isPresent()) checkout.borrowing.obeyVariable(borrowDays.getAsInt());
             });
             checkout.tellGrace();
             if (!licenses.map(agent::inherited).isEmpty()) checkout.providers = agent.outerJobs();
@@ -111,6 +114,29 @@ public final class Checkout implements AutoCloseable {
             if (!store.get().reclaimed.isEmpty()) wake();
         }
         outageNotices.forget();
+    }
+
+    /**
+     * Borrows the licenses for use without a network. The vendor or the administrator can allow fewer days; the status
+     * has the date. With 0, it returns all borrowed licenses, and the product goes on with a lease.
+     *
+     * @param days 0 to 365
+     * @throws LicenseException if borrowing is denied, or no server responds within a few seconds; nothing has changed
+     *     then. If only the response to a return is lost, the product needs the server again, as for any lease.
+     */
+    public Status borrow(int days) throws LicenseException, InterruptedException {
+        Limits.number("number of days", days, 0, Borrowing.MAX_DAYS);
+        if (isReleased) throw new IllegalStateException("The checkout is closed.");
+        if (days == 0) {
+            borrowing.end();
+            return status();
+        }
+        if (borrowing.usesJobSeats()) throw new LicenseException("not-borrowable", "A job cannot borrow its licenses.");
+        // A request to borrow cannot wait in the queue.
+        checkHeld();
+        Optional<Refusal> denial = borrowing.borrow(days);
+        if (denial.isPresent()) throw denied(denial.get());
+        return status();
     }
 
     /** What the agent knows now. */
@@ -184,7 +210,7 @@ public final class Checkout implements AutoCloseable {
 
     private void giveBack() throws LicenseException, InterruptedException {
         boolean mayHold = isRegistered() || Carried.mayHaveSeats(store.get());
-        if (!mayHold || agent.readsOnly() || needsNoServer()) return;
+        if (!mayHold || agent.readsOnly() || borrowing.needsNoServer()) return;
         agent.limitTimeout(RELEASE_TIMEOUT);
         if (status().licenses().values().stream().anyMatch(license -> license.borrowedUntil().isEmpty())) {
             sendRelease();
@@ -206,7 +232,7 @@ public final class Checkout implements AutoCloseable {
         store.refresh();
         // Unlike a request, this leaves the seats to processes that use them without a request of their own.
         if (!store.get().peers.isEmpty()) agent.returnSeats();
-        agent.request(borrowed(), Claim.NO_WAIT);
+        agent.request(borrowing.borrowed(), Claim.NO_WAIT);
     }
 
     /**
@@ -220,7 +246,7 @@ public final class Checkout implements AutoCloseable {
         } catch (LicenseException e) {
             if (!e.code().equals(Idleness.SEAT_FREED)) throw e;
             Set<String> missing = status().missing(licenses);
-            agent.request(licenses.filter(tag -> !missing.contains(tag)).union(borrowed()), Claim.NO_WAIT);
+            agent.request(licenses.filter(tag -> !missing.contains(tag)).union(borrowing.borrowed()), Claim.NO_WAIT);
             long until = store.boot() + OTHERS_GIVE_UP_WITHIN;
             while (isDeniedAsFreed() && store.boot() < until) Thread.sleep(20);
             acquireInTime(limit.minusMillis(store.boot() - begun));
@@ -241,7 +267,7 @@ public final class Checkout implements AutoCloseable {
 
     private void acquire(Duration limit) throws LicenseException, InterruptedException {
         long until = limit.isZero() || limit.isNegative() ? Claim.NO_WAIT : agent.deadline(limit);
-        for (int failures = 0; !needsNoServer(); failures++) {
+        for (int failures = 0; !borrowing.needsNoServer(); failures++) {
             boolean wasRegistered = isRegistered();
             try {
                 if (!wasRegistered && !agent.holds(licenses)) agent.registerForCheckout();
@@ -264,30 +290,8 @@ public final class Checkout implements AutoCloseable {
         checkHeld();
     }
 
-    /**
-     * Borrows the licenses that the checkout has just got, because a request to borrow cannot wait in the queue.
-     * After a denial, the product works on with its lease.
-     */
-    private void borrowHeld(int days) throws InterruptedException {
-        if (needsNoServer()) return;
-        if (settings.ephemeral() || !licenses.map(agent::inherited).isEmpty()) {
-            Agent.warn(Borrowing.VARIABLE + " is ignored, because a job cannot borrow.");
-            return;
-        }
-        if (status().pending()) {
-            Agent.warn(Borrowing.VARIABLE + " is ignored, because no server responds.");
-            return;
-        }
-        try {
-            Status status = agent.borrow(days, licenses.union(borrowed()).byTag());
-            for (String tag : licenses.byTag().keySet()) Agent.warn(Borrowing.notice(status, tag));
-        } catch (LicenseException e) {
-            Agent.warn("Borrowing has failed: " + e.getMessage());
-        }
-    }
-
     private void take(long until) throws LicenseException, InterruptedException {
-        Counts request = licenses.union(borrowed());
+        Counts request = licenses.union(borrowing.borrowed());
         if (until == Claim.NO_WAIT) agent.request(request, until);
         else new Waiter(agent, store, request, until).await(this::isHopeless);
     }
@@ -300,15 +304,6 @@ public final class Checkout implements AutoCloseable {
 
     private boolean isRegistered() {
         return store.current().instance() != null;
-    }
-
-    private Counts borrowed() {
-        return store.current().borrowed().filter(tag -> agent.count(tag) > 0);
-    }
-
-    /** Borrowed licenses must work offline. */
-    private boolean needsNoServer() {
-        return licenses.missing(borrowed()).isEmpty() && agent.holds(licenses);
     }
 
     /** Why a license is missing. A permanent cause comes first. */

@@ -33,6 +33,11 @@ final class Claims {
         return total;
     }
 
+    /** A borrowed license that the product would keep for other processes, although this one keeps only these. */
+    static Optional<String> borrowedForOthers(State s, Counts kept, long boot) {
+        return totalWith(s, kept, boot).intersection(s.borrowed()).missing(kept).stream().findFirst();
+    }
+
     /** The claim of this process after it has returned its seats. */
     static Claim withoutSeats(State s) {
         Counts claimed = s.isShared && !s.claim.isImplicit() ? s.claim.licenses() : s.requested();

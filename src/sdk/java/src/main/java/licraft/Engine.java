@@ -29,6 +29,11 @@ record Engine(Store store, Rules rules, Exchange exchange, Schedule schedule) {
         settle();
     }
 
+    /** Asks for the time. Unlike a numbered request, that leaves nothing open if no server responds. */
+    void probe() throws LicenseException, InterruptedException {
+        exchange.send(Json.of("type", "time"), store.get().key);
+    }
+
     void export(Path file, String type, Consumer<State> request) throws LicenseException {
         if (mustWait(type)) {
             throw new LicenseException("open-request", "The request " + store.get().pendingType()

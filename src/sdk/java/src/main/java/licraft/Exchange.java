@@ -216,7 +216,7 @@ final class Exchange {
     private static void warnOfIgnored(Answer answer) {
         List<String> ignored = answer.body().list("ignored", String.class);
         // An older server ignores these. It has no rule that needs them, or gets them in a request of their own.
-        ignored.removeAll(List.of("software_version", "release_date", "host", "machine", "authorize"));
+        ignored.removeAll(List.of("software_version", "release_date", "host", "machine", "end_borrowing", "authorize"));
         // No server reads all fields of a request from an instance that it has removed.
         if (answer.refused("instance-unknown")) return;
         if (!ignored.isEmpty()) Agent.warn("The server has ignored " + ignored + ". It may need an update.");

@@ -112,6 +112,15 @@ record Rules(Settings settings) {
         if (days > 0) s.limit = Math.min(s.limit, now + days * DAY);
     }
 
+    /** Requests these licenses, and turns all borrowed ones back into ordinary ones. */
+    void endBorrowing(State s, Counts licenses, long boot) {
+        // If the response is lost, the server counts a lease, and frees it when it is not renewed.
+        Counts borrowed = s.borrowed();
+        authorize(s, Claim.requested(licenses), boot);
+        giveBack(s, Counts.of(s.licenses()).filter(tag -> !borrowed.has(tag)), true);
+        s.open = s.open.with("body", s.open.object("body").with("end_borrowing", true));
+    }
+
     void renewAuthorization(State s, long boot) {
         Optional<Counts> correction = Claims.correction(s);
         if (correction.isPresent()) {

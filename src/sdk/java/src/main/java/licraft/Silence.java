@@ -93,7 +93,9 @@ final class Silence {
     }
 
     synchronized void noteFailure(URI url, String why) {
-        failures.put(url, why);
+        // An attempt that the limit has cut short says less than the one before it.
+        if (endsAttempts()) failures.putIfAbsent(url, why);
+        else failures.put(url, why);
     }
 
     synchronized void end() {
