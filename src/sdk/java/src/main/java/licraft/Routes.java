@@ -86,7 +86,9 @@ final class Routes {
     }
 
     private void fallBack(Connection connection, CompanyProxy proxy, Failure direct, Search search) throws Failure {
-        if (proxy.obstacle() != null) throw new Failure(direct.kind, direct.getMessage() + "; " + proxy.obstacle(), direct);
+        if (proxy.obstacle() != null) {
+            throw new Failure(direct.kind, direct.getMessage() + "; " + proxy.obstacle(), direct);
+        }
         if (proxy.address() == null) throw direct;
         try {
             connection.openThrough(proxy.address());

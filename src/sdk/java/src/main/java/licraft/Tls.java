@@ -112,8 +112,8 @@ record Tls(List<String> fingerprints, List<X509Certificate> certificates) {
     static String shortName(X500Principal issuer) {
         for (String type : List.of("CN", "O")) {
             // In the form of RFC 2253, a backslash escapes a separator.
-            Matcher part = Pattern.compile("(?:^|(?<!\\\\)[,+])" + type + "=((?:[^,+\\\\]|\\\\.){1," + Limits.MAX_TEXT + "})")
-                    .matcher(issuer.getName());
+            String field = "(?:^|(?<!\\\\)[,+])" + type + "=((?:[^,+\\\\]|\\\\.){1," + Limits.MAX_TEXT + "})";
+            Matcher part = Pattern.compile(field).matcher(issuer.getName());
             if (part.find()) return part.group(1).replaceAll("\\\\(.)", "$1").replaceAll("\\p{Cc}", "");
         }
         return "";
