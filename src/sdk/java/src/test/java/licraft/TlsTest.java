@@ -1,14 +1,26 @@
 package licraft;
 
 import java.util.List;
+import java.util.Map;
+import javax.security.auth.x500.X500Principal;
 
-/** The names that pass without the check of the JDK, and the CAs that an agent learns. */
+/** The names that pass without the check of the JDK, the CAs that an agent learns, and the issuer in an error. */
 public final class TlsTest {
     private TlsTest() {}
 
     public static void main(String[] args) {
         onlyListedNamesPass();
         theLearnedCaHoldsForItsSetting();
+        anIssuerIsOneShortLine();
+    }
+
+    private static void anIssuerIsOneShortLine() {
+        Map.of("O=Example,CN=Hotel\\, Inc.", "Hotel, Inc.", "OU=a\\,CN=b,O=Firewall", "Firewall", "C=DE", "",
+                "CN=two\\0Alines", "twolines", "CN=" + "x".repeat(5000), "x".repeat(Limits.MAX_TEXT))
+                .forEach((name, expected) -> {
+                    String shown = Tls.shortName(new X500Principal(name));
+                    if (!shown.equals(expected)) throw new AssertionError(shown + " instead of " + expected);
+                });
     }
 
     private static void theLearnedCaHoldsForItsSetting() {

@@ -1,0 +1,145 @@
+package licraft;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import java.io.BufferedReader;
+import java.io.IOException;
+import java.io.InputStreamReader;
+import java.net.InetAddress;
+import java.net.Proxy;
+import java.net.ProxySelector;
+import java.net.ServerSocket;
+import java.net.SocketAddress;
+import java.net.URI;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.CopyOnWriteArrayList;
+
+/** The platform's proxy and the JVM's name lookup, which the conformance run cannot set. */
+final class NetworkTest {
+    private static final String PUBLIC_HOST = "licenses.invalid";
+    private static final List<String> CONNECTS = new CopyOnWriteArrayList<>();
+    private static final List<URI> QUESTIONS = new CopyOnWriteArrayList<>();
+
+    private NetworkTest() {}
+
+    public static void main(String[] args) throws Exception {
+        Path work = Path.of(args[0]);
+        // With this file in place of the resolver, no name leaves the machine.
+        Path hosts = Files.writeString(work.resolve("hosts"), "127.0.0.1 inside.example\n");
+        System.setProperty("jdk.net.hosts.file", hosts.toString());
+        try (var proxy = new ServerSocket(0, 0, InetAddress.getLoopbackAddress())) {
+            var server = new Thread(() -> demandNtlm(proxy));
+            server.setDaemon(true);
+            server.start();
+            aPublicServerIsTriedThroughThePlatformProxy(work, proxy.getLocalSocketAddress());
+            aPrivateServerIsTriedOnlyDirectly(work, proxy.getLocalSocketAddress());
+        }
+        onlyAddressesOfTheInternetArePublic();
+        if (!Host.IS_WINDOWS) aLimitHoldsAcrossABlockedLookup(work, hosts);
+    }
+
+    private static void aPublicServerIsTriedThroughThePlatformProxy(Path work, SocketAddress proxy) throws Exception {
+        select(new Proxy(Proxy.Type.HTTP, proxy));
+        LicenseException error = register(work, PUBLIC_HOST);
+        expect(CONNECTS.equals(List.of("CONNECT " + PUBLIC_HOST + ":443 HTTP/1.1")), "the proxy has got " + CONNECTS);
+        expect(error.code().equals("untrusted") && error.getMessage().contains("NTLM"), error.getMessage());
+
+        select(new Proxy(Proxy.Type.SOCKS, proxy));
+        error = register(work, PUBLIC_HOST);
+        expect(CONNECTS.isEmpty() && error.getMessage().contains("LICRAFT_PROXY"), error.getMessage());
+    }
+
+    /** A socket of the JDK asks the platform by itself, and would go through its SOCKS proxy. */
+    private static void aPrivateServerIsTriedOnlyDirectly(Path work, SocketAddress proxy) throws Exception {
+        int closedPort;
+        try (var closed = new ServerSocket(0, 0, InetAddress.getLoopbackAddress())) {
+            closedPort = closed.getLocalPort();
+        }
+        for (Proxy.Type type : List.of(Proxy.Type.HTTP, Proxy.Type.SOCKS)) {
+            for (String host : List.of("127.0.0.1:" + closedPort, "inside.example:" + closedPort, "licenses.corp")) {
+                select(new Proxy(type, proxy));
+                LicenseException error = register(work, host);
+                expect(error.isTemporary(), error.getMessage());
+                expect(QUESTIONS.isEmpty() && CONNECTS.isEmpty(), "the platform was asked for " + QUESTIONS);
+            }
+        }
+    }
+
+    private static void onlyAddressesOfTheInternetArePublic() throws IOException {
+        List<String> publicOnes = List.of("192.0.2.1", "172.32.0.1", "100.128.0.1", "2001:db8::1");
+        List<String> privateOnes = List.of("10.1.2.3", "172.31.0.1", "192.168.0.1", "100.64.0.1", "169.254.1.1",
+                "0.0.0.0", "::1", "fd12::1", "fe80::1", "::ffff:10.0.0.1");
+        for (String address : publicOnes) expect(isPublic(address), address + " counts as private");
+        for (String address : privateOnes) expect(!isPublic(address), address + " counts as public");
+    }
+
+    private static boolean isPublic(String literal) throws IOException {
+        return CompanyProxy.isPublic(PUBLIC_HOST, List.of(InetAddress.getByName(literal)));
+    }
+
+    /** A pipe without a writer blocks its reader, as a name server behind a VPN does. */
+    private static void aLimitHoldsAcrossABlockedLookup(Path work, Path hosts) throws Exception {
+        Files.delete(hosts);
+        expect(new ProcessBuilder("mkfifo", hosts.toString()).inheritIO().start().waitFor() == 0, "mkfifo has failed");
+        select(Proxy.NO_PROXY);
+        Builder builder = builder(work, "blocked.invalid").serverWait(Duration.ofSeconds(2));
+        try {
+            builder.checkout(Duration.ofHours(1), Map.of("SEAT", 1)).close();
+            throw new AssertionError("the checkout has succeeded");
+        } catch (LicenseException e) {
+            // Unlike a stopwatch, the cause does not depend on the load of this machine.
+            boolean isCutShort = e.getCause() instanceof Failure last && last.kind == Failure.Kind.TIMEOUT;
+            expect(e.isTemporary() && isCutShort, "it has waited for the lookup: " + e.getMessage());
+        }
+    }
+
+    private static Builder builder(Path work, String host) throws IOException {
+        return Agent.builder(Files.createTempDirectory(work, "state"), "P")
+                .connection("licraft://token@" + host + "/sha256:" + "ab".repeat(32));
+    }
+
+    private static LicenseException register(Path work, String host) throws IOException, InterruptedException {
+        try (Agent agent = builder(work, host).timeout(Duration.ofMillis(1)).open()) {
+            agent.register();
+            throw new AssertionError("the registration has succeeded");
+        } catch (LicenseException e) {
+            return e;
+        }
+    }
+
+    private static void select(Proxy proxy) {
+        CONNECTS.clear();
+        QUESTIONS.clear();
+        ProxySelector.setDefault(new ProxySelector() {
+            @Override
+            public List<Proxy> select(URI uri) {
+                QUESTIONS.add(uri);
+                return List.of(proxy);
+            }
+
+            @Override
+            public void connectFailed(URI uri, SocketAddress address, IOException e) {}
+        });
+    }
+
+    private static void demandNtlm(ServerSocket proxy) {
+        while (!proxy.isClosed()) {
+            try (var client = proxy.accept()) {
+                var head = new BufferedReader(new InputStreamReader(client.getInputStream(), UTF_8));
+                CONNECTS.add(head.lines().takeWhile(line -> !line.isEmpty()).toList().get(0));
+                client.getOutputStream().write(("HTTP/1.1 407 Proxy Authentication Required\r\n"
+                        + "Proxy-Authenticate: Negotiate\r\nProxy-Authenticate: NTLM\r\n\r\n").getBytes(UTF_8));
+            } catch (IOException e) {
+                expect(proxy.isClosed(), "the proxy has failed: " + e);
+            }
+        }
+    }
+
+    private static void expect(boolean condition, String otherwise) {
+        if (!condition) throw new AssertionError(otherwise);
+    }
+}
