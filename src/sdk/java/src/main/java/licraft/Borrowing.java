@@ -46,11 +46,11 @@ record Borrowing(Agent agent, Counts licenses) {
     /** Returns all borrowed licenses, and keeps those of the checkout in use. The result is what to tell the user. */
     Optional<String> end() throws LicenseException, InterruptedException {
         State s = agent.store.current();
-        // After a request to borrow without a response, any license can be a borrowed one.
-        Counts borrowed = s.limit == State.NEVER ? borrowed() : borrowed().union(licenses);
-        if (borrowed.isEmpty()) return Optional.empty();
-        String tags = String.join(", ", borrowed.byTag().keySet());
-        requireServer(tags + " stays borrowed.");
+        // After a request to borrow or to return without a response, only the server knows what is borrowed.
+        boolean isUncertain = s.limit != State.NEVER || !s.pending().isEmpty();
+        Counts known = borrowed();
+        if (known.isEmpty() && !isUncertain) return Optional.empty();
+        requireServer(known.isEmpty() ? "Nothing was returned." : tags(known) + " stays borrowed.");
         agent.endBorrowing(licenses);
         Counts kept = borrowed();
         if (!kept.isEmpty()) {
@@ -58,7 +58,7 @@ record Borrowing(Agent agent, Counts licenses) {
             agent.borrow(0, licenses.filter(tag -> !kept.has(tag)).byTag());
             agent.request(licenses, Claim.NO_WAIT);
         }
-        return Optional.of(tags + " is no longer borrowed.");
+        return known.isEmpty() ? Optional.empty() : Optional.of(tags(known) + " is no longer borrowed.");
     }
 
     /**
@@ -102,6 +102,10 @@ record Borrowing(Agent agent, Counts licenses) {
             if (!e.isTemporary()) throw e;
             throw new LicenseException(e.code(), e.getMessage() + " " + unchanged, e);
         }
+    }
+
+    private static String tags(Counts counts) {
+        return String.join(", ", counts.byTag().keySet());
     }
 
     /** What to tell the user after a request to borrow a license. */

@@ -65,10 +65,7 @@ public final class Checkout implements AutoCloseable {
         var checkout = new Checkout(agent, limit, serverWait, licenses);
         boolean opened = false;
         try {
-            checkout.outageNotices.tellDuring(() -> {
-                checkout.acquireForWork();
-                if (borrowDays.isPresent()) checkout.borrowing.obeyVariable(borrowDays.getAsInt());
-            });
+            checkout.outageNotices.tellDuring(() -> checkout.start(borrowDays));
             checkout.tellGrace();
             if (!licenses.map(agent::inherited).isEmpty()) checkout.providers = agent.outerJobs();
             checkout.renewer.setDaemon(true);
@@ -78,6 +75,14 @@ public final class Checkout implements AutoCloseable {
         } finally {
             if (!opened) checkout.close();
         }
+    }
+
+    private void start(OptionalInt borrowDays) throws LicenseException, InterruptedException {
+        acquireForWork();
+        if (borrowDays.isEmpty()) return;
+        borrowing.obeyVariable(borrowDays.getAsInt());
+        // An older server may have given the returned seat to a waiter.
+        if (borrowDays.getAsInt() == 0 && !isHeld()) acquireForWork();
     }
 
     /** False while a license is lost, reclaimed or freed. The checkout waits for a lost one unless it is idle. */
