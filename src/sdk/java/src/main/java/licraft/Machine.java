@@ -28,6 +28,8 @@ record Machine(String id, String name) {
     static Machine find(boolean hidesHost) {
         String id = systemId().strip().replace("-", "");
         boolean hasId = id.matches("\\p{XDigit}+");
+        // A Mac's ID belongs to its hardware, and its name changes with the network.
+        if (Host.IS_MAC) return hasId ? new Machine(id, "") : null;
         // Without a secret ID, the name could be guessed from the hash.
         if (!hasId && hidesHost) return null;
         String name = hostName();
