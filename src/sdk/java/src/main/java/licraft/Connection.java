@@ -4,13 +4,13 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 
 import java.io.BufferedInputStream;
 import java.io.EOFException;
+import java.io.FilterInputStream;
 import java.io.IOException;
 import java.io.InputStream;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.net.Proxy;
 import java.net.Socket;
-import java.net.SocketTimeoutException;
 import java.net.URI;
 import java.util.Arrays;
 import java.util.List;
@@ -37,6 +37,7 @@ final class Connection {
     private URI proxy; // null for a direct connection
     private SSLSocket socket; // null until the handshake has succeeded
     private InputStream in;
+    private boolean isLoadingTls;
     private long connectTime;
     private int roundTrip;
 
@@ -86,17 +87,14 @@ final class Connection {
     void shakeHands() throws IOException {
         long begun = SystemClocks.awake();
         // The first handshake of a JVM mostly loads classes, which takes seconds on a busy machine.
-        boolean isCold = !isTlsLoaded;
-        boolean wasSilent = false;
-        if (isCold) silence.hold();
+        isLoadingTls = !isTlsLoaded;
+        if (isLoadingTls) silence.hold();
         try {
             startTls();
-        } catch (SocketTimeoutException e) {
-            wasSilent = true;
-            throw e;
         } finally {
+            if (isLoadingTls) silence.resume();
+            isLoadingTls = false;
             isTlsLoaded = true;
-            if (isCold) silence.resume(wasSilent);
         }
         // Each of the two steps takes at least one round trip. The faster one counts, so that a lost packet does not
         // delay the next failover.
@@ -145,8 +143,7 @@ final class Connection {
         IOException last = null;
         for (InetAddress address : addresses) {
             if (plain != null) plain.close();
-            // Without this argument, the socket would use the platform's SOCKS proxy.
-            plain = new Socket(Proxy.NO_PROXY);
+            plain = new DirectSocket();
             try {
                 if (ended) throw new IOException("the attempt is over");
                 plain.connect(new InetSocketAddress(address, port), wait);
@@ -197,5 +194,28 @@ final class Connection {
         secured.startHandshake();
         in = new BufferedInputStream(secured.getInputStream());
         socket = secured;
+    }
+
+    /** Its reads count as silence even while TLS is loading, because they wait for the server. */
+    private final class DirectSocket extends Socket {
+        DirectSocket() {
+            // Without this argument, the socket would use the platform's SOCKS proxy.
+            super(Proxy.NO_PROXY);
+        }
+
+        @Override
+        public InputStream getInputStream() throws IOException {
+            return new FilterInputStream(super.getInputStream()) {
+                @Override
+                public int read(byte[] bytes, int offset, int length) throws IOException {
+                    if (isLoadingTls) silence.resume();
+                    try {
+                        return super.read(bytes, offset, length);
+                    } finally {
+                        if (isLoadingTls) silence.hold();
+                    }
+                }
+            };
+        }
     }
 }

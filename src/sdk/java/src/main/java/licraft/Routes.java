@@ -12,6 +12,8 @@ import licraft.Failure.Kind;
 final class Routes {
     /** For the first connection to one of several addresses. A server that is farther away gets more next time. */
     private static final int FIRST_TRY = 400;
+    /** A company's firewall drops packets. After this time, its proxy can respond before an outage is reported. */
+    private static final int BEFORE_PROXY = 900;
     /** Another node takes over within this time. */
     private static final long TAKEOVER = 15_000;
 
@@ -50,7 +52,7 @@ final class Routes {
         boolean isConnected = false;
         try {
             addresses = Resolver.addresses(url.getHost());
-            connection.connect(addresses, search.hasUntried ? FIRST_TRY : Connection.WAIT);
+            connection.connect(addresses, connectWait(url, addresses, search));
             isConnected = true;
             hasConnectedDirectly = true;
             silent.remove(url);
@@ -63,6 +65,12 @@ final class Routes {
             if (direct.kind == Kind.TLS_DATES || isExempt || expectsDirectWay(url, search.urls)) throw direct;
             fallBack(connection, CompanyProxy.find(url, addresses), direct, search);
         }
+    }
+
+    private int connectWait(URI url, List<InetAddress> addresses, Search search) {
+        if (search.hasUntried) return FIRST_TRY;
+        boolean isFirst = !hasConnectedDirectly && !silent.containsKey(url);
+        return isFirst && CompanyProxy.isPublic(url.getHost(), addresses) ? BEFORE_PROXY : Connection.WAIT;
     }
 
     private boolean opensAsBefore(Connection connection) {

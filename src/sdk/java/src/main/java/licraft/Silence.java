@@ -82,13 +82,13 @@ final class Silence {
         shortest = Waits.SHORTEST_ROUND;
     }
 
-    /** Stops counting until {@link #resume}, for work that may take long although the server responds. */
+    /** Stops counting until {@link #resume}, for the JVM's own work during an attempt. */
     synchronized void hold() {
         heldAt = SystemClocks.awake();
     }
 
-    synchronized void resume(boolean wasSilent) {
-        if (!wasSilent && since != NEVER && heldAt != NEVER) since += SystemClocks.awake() - heldAt;
+    synchronized void resume() {
+        if (since != NEVER && heldAt != NEVER) since += SystemClocks.awake() - heldAt;
         heldAt = NEVER;
     }
 
