@@ -61,9 +61,12 @@ impl Core {
 
     pub(super) fn note_failure(&mut self, why: String) {
         let url = self.url().to_owned();
+        let was_cut_short = self.patience_left(self.now) == 0;
         let Some(silence) = &mut self.silence else { return };
         silence.attempts += 1;
         match silence.failures.iter_mut().find(|(failed, _)| *failed == url) {
+            // The earlier reason says more than the timeout of the last attempt.
+            Some(_) if was_cut_short => {}
             Some((_, last)) => *last = why,
             None => silence.failures.push((url, why)),
         }

@@ -18,8 +18,8 @@ const (
 // Borrow borrows the licenses for use without a network. The vendor or the administrator can allow fewer days; the
 // Status has the date. With 0 days, it returns all borrowed licenses, and the product goes on with a lease.
 //
-// It fails if borrowing is denied, or if no server responds within a few seconds. Then nothing has changed. If only the
-// response to a return is lost, the product needs the server again, as for any lease.
+// It fails if borrowing is denied, or if no server responds within a few seconds. The seat then stays as it was,
+// unless the connection breaks during the request: the Status has its outcome after the next contact.
 func (s *Seat) Borrow(ctx context.Context, days int) error {
 	switch {
 	case days < 0 || days > maxBorrowDays:

@@ -83,6 +83,8 @@ pub struct Client {
     transport: Mutex<Transport>,
     /// Held during a blocking call.
     calling: Mutex<()>,
+    /// Held while the core has a time limit, of which it has only one.
+    limiting: Mutex<()>,
     interrupt: Interrupt,
     /// A job has none.
     folder: Option<Folder>,
@@ -164,6 +166,7 @@ impl Client {
             inner: inner.into(),
             transport: transport.into(),
             calling: Mutex::default(),
+            limiting: Mutex::default(),
             interrupt: Interrupt::default(),
             folder,
             connections,
@@ -241,6 +244,7 @@ impl Client {
 
     /// Runs calls under a time limit for a silent server.
     fn within<T>(&self, limit: impl FnOnce(Now) -> TimeLimit, calls: impl FnOnce() -> T) -> T {
+        let _limiting = self.limiting.lock();
         let limit = self.read_core(|_, now| limit(now));
         self.with_core(|core| core.set_time_limit(Some(limit)));
         let result = calls();

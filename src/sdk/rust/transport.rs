@@ -138,11 +138,11 @@ impl Transport {
     }
 
     fn exchange(&mut self, request: &Request) -> Result<Event, Setback> {
-        let deadline = Instant::now() + Duration::from_millis(request.timeout_ms);
+        let mut deadline = Instant::now() + Duration::from_millis(request.timeout_ms);
         let server = Address::of_server(&request.url).map_err(mismatch)?;
         let (connection, is_kept) = match self.kept.take() {
             Some(kept) if self.can_reuse(&kept, &server, request)? => (kept.connection, true),
-            _ => (self.connect(&server, request, deadline)?, false),
+            _ => (self.connect(&server, request, &mut deadline)?, false),
         };
         self.post(connection, is_kept, &server, request, deadline).map_err(|error| {
             let setback = Setback::from(error);
@@ -207,7 +207,8 @@ impl Transport {
     }
 
     /// Chooses the way to the server: the configured proxy, the direct way, or else the company's proxy.
-    fn connect(&mut self, server: &Address, request: &Request, deadline: Instant) -> Result<Connection, Setback> {
+    fn connect(&mut self, server: &Address, request: &Request, end: &mut Instant) -> Result<Connection, Setback> {
+        let mut deadline = *end;
         if let Some(proxy) = self.proxy_for(server) {
             return self.connect_through(proxy, server, request, deadline);
         }
@@ -219,7 +220,14 @@ impl Transport {
             self.fallback = Some((url, proxy));
             return Ok(connection);
         }
-        let addresses = resolve(&server.host_and_port, deadline, self.may_start_threads);
+        // Where only the proxy can look up public names, the name server may not answer at all.
+        let for_proxy = Duration::from_millis(request.timeout_ms) * 2 / 5;
+        let addresses = resolve(&server.host_and_port, deadline - for_proxy, self.may_start_threads);
+        if addresses.is_err() {
+            // Without a thread, the lookup cannot be cut short.
+            deadline = deadline.max(Instant::now() + for_proxy);
+            *end = deadline;
+        }
         let is_public = fallback::is_public(&server.host, addresses.as_deref().unwrap_or_default());
         let patience = self.experience.patience(&request.url, &self.urls);
         let patience = if is_public { self.experience.before_proxy(&request.url, patience) } else { patience };

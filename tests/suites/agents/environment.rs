@@ -52,7 +52,7 @@ fn the_command_chooses_a_connection_string_by_root_or_token() {
 #[test]
 fn the_command_names_a_user_variable_with_a_bad_value() {
     let request = "request --dir state --license SEAT=1";
-    for days in ["0", "366", "two"] {
+    for days in ["-1", "366", "two"] {
         fails(request, &[("LICRAFT_BORROW", days.into())], "LICRAFT_BORROW");
     }
     fails(&format!("{request} --borrow 3"), &[("LICRAFT_BORROW", "two".into())], "contains no licensing data");

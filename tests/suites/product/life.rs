@@ -92,7 +92,7 @@ async fn an_agent_continues_during_an_outage_and_says_until_when() {
     assert!(status.authorization.starts_with("Authorized (20"), "{status:?}");
     let outage = status.outage.unwrap();
     let until = granted.expires.clone().unwrap();
-    assert!(outage.ends_with(&format!(": the authorization is valid until {until}")), "{outage}");
+    assert!(outage.contains(&format!(": the authorization is valid until {until} (")), "{outage}");
 
     site.clock.forward(days(60));
     let (status, _) = run_once(&mut agent).await;
@@ -100,7 +100,7 @@ async fn an_agent_continues_during_an_outage_and_says_until_when() {
     assert_eq!((&status.licenses, &status.expires), (&granted.licenses, &granted.expires));
     let grace = granted.grace_until.clone().unwrap();
     let outage = status.outage.unwrap();
-    assert!(outage.ends_with(&format!("the server keeps the registration until {grace}")), "{outage}");
+    assert!(outage.contains(&format!("the server keeps the registration until {grace} (")), "{outage}");
     let first = outage.split(": ").next().unwrap().rsplit(' ').next().map(str::to_owned);
     assert!(ms(&first).abs_diff(since) < Millis::MINUTE, "since the start, not the last attempt: {outage}");
 

@@ -9,7 +9,8 @@ impl Checkout {
     /// status has the date. With 0, it returns all borrowed licenses, and the product goes on with a lease.
     ///
     /// # Errors
-    /// When borrowing is denied, or no server responds within a few seconds. Then nothing has changed.
+    /// When borrowing is denied, or no server responds within a few seconds. The seat then stays as it was, unless the
+    /// connection breaks during the request: the status has its outcome after the next contact.
     pub fn borrow(&self, days: u64) -> Result<(), AgentError> {
         if days > MAX_DAYS {
             return Err(AgentError::invalid(format!("borrowing for {days} days"), format!("expected 0 to {MAX_DAYS}")));

@@ -126,8 +126,8 @@ public final class Checkout implements AutoCloseable {
      * has the date. With 0, it returns all borrowed licenses, and the product goes on with a lease.
      *
      * @param days 0 to 365
-     * @throws LicenseException if borrowing is denied, or no server responds within a few seconds; nothing has changed
-     *     then. If only the response to a return is lost, the product needs the server again, as for any lease.
+     * @throws LicenseException if borrowing is denied, or no server responds within a few seconds; the seat then stays
+     *     as it was, unless the connection breaks during the request: the status has its outcome after the next contact
      */
     public Status borrow(int days) throws LicenseException, InterruptedException {
         Limits.number("number of days", days, 0, Borrowing.MAX_DAYS);
