@@ -2,7 +2,7 @@
 
 mod products;
 
-pub(super) use products::for_products;
+pub(super) use products::{for_products, for_retirement};
 
 use super::ports::Ports;
 use config::Config;

@@ -1,6 +1,7 @@
 //! A node that was removed from its cluster. It no longer has the keys of the cluster. It shows its last data on its
 //! own address, and changes nothing.
 
+use super::certificates::for_retirement;
 use super::lifecycle::{CLOSE, Node, RETIRED};
 use super::ports::{Ports, behind, listen, own_address};
 use super::site::Site;
@@ -9,7 +10,7 @@ use config::{Config, NodeRole};
 use ha::commands::internal;
 use ha::identity::set_aside;
 use ha::identity::{self, IdentityError, NodeFile, NodeIdentity, read_whole, write_whole};
-use license::{Retirement, Settings, State, User};
+use license::{Retirement, State, User};
 use machine::rfc3339;
 use net::{AdminError, Kind, Limits, Problem, serve_tls};
 use pki::passwords;
@@ -84,10 +85,8 @@ fn keep_for_pages(node: &Node, identity: &NodeIdentity) -> Result<()> {
     if config.role == NodeRole::Witness {
         return Ok(());
     }
-    let alone = Settings { host_common_name: config.public_address(), ..Settings::default() };
-    let cert = Ports::certificate(identity, config.address, &alone, node.now())?;
-    identity::keep_page_key(node.data_dir(), &cert)?;
     let state = node.state();
+    identity::keep_page_key(node.data_dir(), &for_retirement(identity, &config, &state, node.now())?)?;
     let hash =
         |user: &User| Some((user.name.clone(), passwords::open(identity.sealer.as_ref()?, &user.password_hash)?));
     Ok(identity::keep_passwords(node.data_dir(), &state.users().filter_map(hash).collect())?)

@@ -4,7 +4,7 @@ use super::{CERTIFICATE_DAYS, issue, own_hosts};
 use config::Config;
 use ha::identity::NodeIdentity;
 use ha::observation::facts::has_shared_address;
-use license::{CurrentCertificate, Millis, ServerCertificate, State};
+use license::{CurrentCertificate, Millis, ServerCertificate, Settings, State};
 use pki::ca::{self, Authority};
 use pki::tls::Identity as TlsIdentity;
 use pki::{PkiError, chain};
@@ -53,6 +53,24 @@ pub fn for_products(
     }
     let mut certificate = issue(cluster.authority)?;
     certificate.chain.extend(cluster.chain);
+    Ok(certificate)
+}
+
+/// The last certificate of a node that retires, for its own address. Products must trust it to be led to the cluster.
+///
+/// # Errors
+/// When no certificate can be created.
+pub fn for_retirement(
+    identity: &NodeIdentity,
+    config: &Config,
+    state: &State,
+    now: Millis,
+) -> Result<TlsIdentity, PkiError> {
+    let cluster_ca = identity.ca.load();
+    let authority = cluster_ca.authority.as_deref().ok_or(PkiError::Key("a witness has no CA"))?;
+    let alone = Settings { host_common_name: config.public_address(), ..Settings::default() };
+    let mut certificate = issue(authority, identity, &[config.address.to_string()], &alone, now)?;
+    certificate.chain.extend(lineage_from(authority, state)?.unwrap_or_else(|| cluster_ca.chain()));
     Ok(certificate)
 }
 

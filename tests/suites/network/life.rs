@@ -152,7 +152,16 @@ fn products_keep_their_seats_through_the_life_of_a_site() {
     site.cluster.join_by(SECONDARY, THIRD, &[]);
     site.verdict(SECONDARY, &format!("1 product knows only addresses that this server no longer has ({FIRST})"), true);
     site.normal(&[SECONDARY, THIRD, WITNESS]);
-    site.remove(SECONDARY, THIRD);
+    site.cluster.run(&site.cluster.active(), &["ha", "switchover", "--to", THIRD]);
+    site.cluster.run(THIRD, &["ha", "remove", SECONDARY, "--yes"]);
+    site.cluster.status(SECONDARY, "its retirement", |status| status["cluster"] == "retired");
+    // The keys have been rotated since the first day. The retired node still leads a new product to the cluster.
+    let mut newcomer = site.cluster.host(CLIENT).command(program());
+    newcomer.args(["agent", "register", "--sn", "new", "--connection", &site.connection.replace(FIRST, &second)]);
+    let output = newcomer.arg("--dir").arg(site.cluster.folder("new")).output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    site.cluster.run(THIRD, &["instance", "remove", "licraft-agent:new", "--yes"]);
+    site.cluster.terminate(SECONDARY);
     std::fs::remove_dir_all(site.cluster.folder(PRIMARY).join("data")).unwrap();
     site.cluster.start_at(PRIMARY, PUBLIC, 100);
     site.cluster.join_by(THIRD, PRIMARY, &[]);
