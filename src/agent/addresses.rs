@@ -113,12 +113,14 @@ impl Core {
     #[must_use]
     pub fn urls(&self) -> Vec<String> {
         let mut all = vec![self.url().to_owned()];
-        for url in self.search.hints.iter().chain(&self.record.learned.urls).chain(&self.record.urls) {
+        let known = self.record.learned.urls.iter().chain(&self.record.urls);
+        for url in self.search.hints.iter().chain(known).chain(&self.record.local.spare_urls) {
             if !all.contains(url) {
                 all.push(url.clone());
             }
         }
-        all.retain(|url| !url.is_empty());
+        // A product without a server uses only files, and stays offline.
+        all.retain(|_| !self.record.urls.is_empty());
         all
     }
 

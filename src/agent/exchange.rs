@@ -220,7 +220,7 @@ impl Core {
         if let Some(silence) = &mut self.silence {
             silence.has_met_node = true;
         }
-        self.again(round, problem.to_string(), setback)
+        self.again(round, format!("{} ({})", problem.detail, problem.code), setback)
     }
 
     /// An unsigned error is only a hint. It costs no license.

@@ -20,6 +20,9 @@ pub struct LocalIdentity {
     pub sn_is_default: bool,
     /// The ID of the machine and its name, on two lines. Only a hash of them is sent.
     pub machine: Option<String>,
+    /// From a connection string in the environment that names another CA. It may be for another product, or for the same
+    /// cluster after a rotation of its keys. They are tried last, and TLS tells which it is.
+    pub spare_urls: Vec<String>,
     /// The token of a job, if it does not come from the connection string.
     pub token: Option<String>,
     /// The user is empty only because the list of settings had none.

@@ -309,10 +309,13 @@ impl Record {
     }
 
     pub(super) fn set_up(&mut self, mut setup: Setup) -> Result<(), AgentError> {
+        let mut former_urls = Vec::new();
         if let Some(connection) = setup.connection {
             if setup.settings.urls.is_empty() && self.knows_ca(&connection.ca) {
                 self.add_urls(connection.urls);
             } else if setup.settings.urls.is_empty() {
+                // A rotation of the keys changes the CA in the string, so this may still be the same cluster.
+                former_urls.clone_from(&self.learned.urls);
                 setup.settings.urls = connection.urls;
             }
             setup.settings.tls_ca_pem.get_or_insert(connection.ca);
@@ -321,6 +324,9 @@ impl Record {
         let kept_date = self.release_date.take().filter(|_| setup.product.is_none());
         self.local = setup.local;
         self.merge(setup.settings, setup.product)?;
+        if self.learned.urls.is_empty() {
+            self.learned.urls = former_urls;
+        }
         self.never_had_host &= self.host_name().is_none();
         self.require_proof = setup.require_proof;
         self.enforces = setup.enforce == Some(true);

@@ -76,7 +76,14 @@ impl Core {
     pub(super) fn failures(&self) -> String {
         let host = |url: &str| url.split('/').nth(2).unwrap_or(url).to_owned();
         let failures = self.silence.iter().flat_map(|silence| &silence.failures);
-        let lines: Vec<String> = failures.map(|(url, why)| format!("{}: {why}", host(url))).collect();
+        let mut hosts_by_reason: Vec<(String, &String)> = Vec::new();
+        for (url, why) in failures {
+            match hosts_by_reason.iter_mut().find(|(_, reason)| *reason == why) {
+                Some((hosts, _)) => *hosts = format!("{hosts}, {}", host(url)),
+                None => hosts_by_reason.push((host(url), why)),
+            }
+        }
+        let lines: Vec<String> = hosts_by_reason.iter().map(|(hosts, why)| format!("{hosts}: {why}")).collect();
         if lines.is_empty() { format!("{}: no answer yet", host(self.url())) } else { lines.join("; ") }
     }
 

@@ -109,7 +109,16 @@ func (a *Agent) urls() []string {
 	if first == "" {
 		first = a.givenURLs[0]
 	}
-	return union([]string{first}, a.search.hints, learned.URLs, a.givenURLs)
+	return union([]string{first}, a.search.hints, learned.URLs, a.givenURLs, a.formerURLs(), a.spareURLs)
+}
+
+// formerURLs were learned with another CA. A rotation of the keys changes the CA in the connection string, so they may
+// still lead to the same cluster.
+func (a *Agent) formerURLs() []string {
+	if stored := a.state.Addresses; stored != nil && !a.ca.hasAny(stored.CAs) {
+		return stored.URLs
+	}
+	return nil
 }
 
 // nextURL moves on. It returns false if all URLs have been tried, so that a new pass begins.

@@ -108,6 +108,7 @@ type Agent struct {
 	ca, root   anchors
 	connection *connection // Nil without a connection string.
 	givenURLs  []string    // Those of the Config, in their usual spelling.
+	spareURLs  []string    // From a string in the environment with another CA. They are tried last, and TLS tells whose they are.
 	proxy      proxyChoice
 	allSkipped error         // Why the environment has none for this product, or nil.
 	calling    chan struct{} // Held for a whole call that makes a request.

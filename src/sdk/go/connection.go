@@ -122,8 +122,9 @@ func (a *Agent) chooseConnection(needsServer bool) (*connection, error) {
 	case given == nil:
 		return stored.Connection, nil
 	case !needsServer && !reflect.DeepEqual(given.URLs, stored.Connection.URLs):
-		a.config.Log.Printf("licraft: the connection string in the environment is ignored, because the product is registered at %v; "+
-			"set Config.Connection to move it", stored.Connection.URLs)
+		a.config.Log.Printf("licraft: the connection string in the environment is ignored unless it leads to the same server, "+
+			"because the product is registered at %v; set Config.Connection to move it", stored.Connection.URLs)
+		a.spareURLs = given.URLs
 		return stored.Connection, nil
 	}
 	return given, nil

@@ -15,15 +15,19 @@ import (
 // takeover is the time within which another node takes an address.
 const takeover = 15 * time.Second
 
+// behindFirewall is how long the direct way gets while only the company's proxy has worked.
+const behindFirewall = 50 * time.Millisecond
+
 // directWay is what the direct connections have shown.
 type directWay struct {
 	hasConnected bool
+	isBlocked    bool                 // Only the company's proxy has worked.
 	failsSince   map[string]time.Time // By URL, since the last response of a server.
 }
 
 func (d *directWay) note(url string, hasConnected bool) {
 	if hasConnected {
-		d.hasConnected = true
+		d.hasConnected, d.isBlocked = true, false
 		delete(d.failsSince, url)
 		return
 	}
@@ -88,6 +92,12 @@ func (r route) connectDirectly(ctx context.Context, address string) (*tls.Conn, 
 	if r.server.hasOthers.Load() {
 		limit = firstTry
 	}
+	r.locked(func() {
+		// The proxy has led to a standby. The active node is behind the same firewall.
+		if _, hasFailed := r.agent.direct.failsSince[r.server.url]; hasFailed && r.agent.direct.isBlocked {
+			limit = behindFirewall
+		}
+	})
 	link, resolved, err := dial(ctx, address, limit)
 	r.locked(func() { r.agent.direct.note(r.server.url, err == nil) })
 	if err != nil {
@@ -115,6 +125,7 @@ func (r route) fallBack(ctx context.Context, address string, isPublic bool, dire
 		return nil, direct
 	}
 	conn, err := r.connectThrough(ctx, proxy, address)
+	r.locked(func() { a.direct.isBlocked = err == nil && !a.direct.hasConnected })
 	if err == nil {
 		r.server.fallback.Store(proxy)
 		return conn, nil

@@ -143,10 +143,14 @@ impl Client {
         let connections = Connections::for_product(&setup, Some(folder))?;
         let folder = (!setup.ephemeral).then(|| Folder::open(folder)).transpose().map_err(AgentError::State)?;
         if let Some(connection) = connections.own()? {
+            let urls = connection.urls.clone();
             setup.connection = match &folder {
                 Some(folder) => folder.adapt(connection).map_err(AgentError::State)?,
                 None => Some(connection),
             };
+            if setup.connection.is_none() {
+                setup.local.spare_urls = urls;
+            }
         }
         identity::add_default_names(&mut setup)?;
         let (sharing, core, transport) = match &folder {

@@ -44,6 +44,8 @@ pub(super) struct Experience {
     silent: BTreeMap<String, Instant>,
     /// A direct connection has succeeded.
     has_connected: bool,
+    /// The last connection through the company's proxy has succeeded.
+    has_used_proxy: bool,
 }
 
 impl Experience {
@@ -68,10 +70,18 @@ impl Experience {
         self.has_connected && since.elapsed() < TAKEOVER || all.iter().any(|other| !self.silent.contains_key(other))
     }
 
-    /// Shortens the very first attempt at a server that a proxy may reach instead.
+    /// Shortens a direct attempt at a server that the company's proxy may reach instead.
     pub fn before_proxy(&self, url: &str, usual: Patience) -> Patience {
         let is_first = !self.has_connected && !self.silent.contains_key(url);
-        if is_first { Patience::once(usual.total.min(BEFORE_PROXY)) } else { usual }
+        if is_first {
+            return Patience::once(usual.total.min(BEFORE_PROXY));
+        }
+        // The proxy has led to a standby. The active node is behind the same firewall.
+        if self.has_used_proxy && !self.has_connected { Patience::once(RECONNECT_EVERY) } else { usual }
+    }
+
+    pub const fn note_proxy(&mut self, has_worked: bool) {
+        self.has_used_proxy = has_worked;
     }
 
     /// The limits for `url`, which is one of `all`.

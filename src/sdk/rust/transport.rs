@@ -244,7 +244,9 @@ impl Transport {
             Fallback::Unusable(why) => return Err(Setback { why: format!("{}; {why}", direct.why), ..direct }),
             Fallback::Proxy(proxy) => proxy,
         };
-        match self.connect_through(&proxy, server, request, deadline) {
+        let connection = self.connect_through(&proxy, server, request, deadline);
+        self.experience.note_proxy(connection.is_ok());
+        match connection {
             Ok(connection) => {
                 self.fallback = Some((request.url.clone(), proxy));
                 Ok(connection)

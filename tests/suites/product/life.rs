@@ -107,7 +107,7 @@ async fn an_agent_continues_during_an_outage_and_says_until_when() {
     // The whole grace passes before the server serves again. The server waits one day before it releases an instance.
     site.clock.forward(days(100));
     let (status, _) = run_once(&mut agent).await;
-    assert!(status.outage.unwrap().ends_with(&format!("the registration expired on {grace}")));
+    assert!(status.outage.unwrap().contains(&format!("the registration expired on {grace} (")));
     site.ledger.apply(Command::Resume {
         node_id: 1,
         term: 2,

@@ -138,8 +138,8 @@ impl Connection {
         }
         let Some((stored, offered)) = self.other_server() else { return };
         errln!(
-            "Warning: this product is registered with {}, and does not use {} from the environment. To move it, pass \
-             the new connection string once with --connection.",
+            "Warning: this product is registered with {}, and does not use {} from the environment, unless that is the \
+             same server. To move it, pass the new connection string once with --connection.",
             stored.join(", "),
             offered.join(", ")
         );

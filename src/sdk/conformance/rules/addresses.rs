@@ -1,13 +1,15 @@
 //! How an agent learns the addresses of its server, and finds the active node among them.
 
-use super::checkout::connection;
+use super::checkout::{connection, with_directory};
+use super::rotation::{lineage, own_chain};
 use super::trust::{forged, other_account};
 use super::{MINUTE, rule};
 use crate::Rule;
 use crate::network::DeadPort;
 use crate::run::{Run, Sent};
 use crate::server::{Reply, TOKEN};
-use agent::Directory;
+use agent::message::pins;
+use agent::{ConnectionString, Directory};
 use anyhow::{Context, Result, ensure};
 use serde_json::json;
 use std::net::SocketAddr;
@@ -20,6 +22,7 @@ pub(super) const RULES: &[Rule] = &[
     rule("addresses.dead", dead, "A dead address costs at most half a second."),
     rule("addresses.old-data", old_data, "It passes over a server with older data, unless no other one serves."),
     rule("environment.addresses", added, "A connection string for the same cluster adds its addresses."),
+    rule("environment.rotated", rotated, "The same holds if a rotation of the keys has changed the CA in the string."),
 ];
 
 /// The server signs a response with these addresses.
@@ -132,7 +135,6 @@ fn dead(run: &mut Run) -> Result<()> {
 
 fn old_data(run: &mut Run) -> Result<()> {
     let [copy, real] = ports(run);
-    run.set("timeout_ms", "4000");
     run.register()?;
     let sent = run.sends("request BASE=1", "authorize")?;
     name(run, sent, &[copy, real], 2)?;
@@ -171,4 +173,34 @@ fn added(run: &mut Run) -> Result<()> {
         run.ends("ok")?;
     }
     Ok(())
+}
+
+fn rotated(run: &mut Run) -> Result<()> {
+    let [first, second] = ports(run);
+    let day_one = connection(run, TOKEN);
+    let checkout = format!("{} 600000 BASE=1", with_directory(run));
+    run.set_variable("LICRAFT_CONNECTION", &day_one);
+    run.ok("register")?;
+    run.ok(&checkout)?;
+    run.ok("checkin")?;
+
+    run.note("the server moves, which rotates its keys, and the first host is turned off");
+    run.tls_ca = run.server.rotate_keys(&run.tls_ca)?;
+    let chain = own_chain(run)?;
+    run.ports.iter().try_for_each(|port| port.tls.renew(&chain, &[]))?;
+    let current = ConnectionString::new(&run.ports[1].url(), &pins(&lineage(run)[..1]), TOKEN, false);
+    run.set_variable("LICRAFT_CONNECTION", &current.to_string());
+    for command in ["request BASE=1", &checkout] {
+        run.start(command)?;
+        let sent = arrives_at(run, second).context("the new string was ignored")?;
+        name(run, sent, &[second], 1)?;
+        run.ends("ok")?;
+    }
+
+    run.note(format!("a start with the string for {first} must not erase what the product has learned"));
+    run.set_variable("LICRAFT_CONNECTION", &day_one);
+    run.start(&checkout)?;
+    let sent = arrives_at(run, second)?;
+    run.serve(sent)?;
+    run.ends("ok")
 }

@@ -82,12 +82,12 @@ fn accepts(run: &mut Run, chain: &Identity, count: u64) -> Result<()> {
     run.both_have("BASE", count)
 }
 
-fn lineage(run: &Run) -> Vec<Vec<u8>> {
+pub(super) fn lineage(run: &Run) -> Vec<Vec<u8>> {
     run.server.state().ca_lineage().iter().map(|ca| ca.certificate.clone()).collect()
 }
 
 /// The chain of a server that has only its cluster CAs.
-fn own_chain(run: &Run) -> Result<Identity> {
+pub(super) fn own_chain(run: &Run) -> Result<Identity> {
     let mut identity = only(&run.tls_ca)?;
     identity.chain.splice(1.., lineage(run));
     Ok(identity)

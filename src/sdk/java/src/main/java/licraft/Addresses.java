@@ -45,6 +45,8 @@ final class Addresses {
         all.addAll(hints);
         all.addAll(learned.list("urls", String.class));
         all.addAll(given);
+        // A rotation of the keys changes the CA in the connection string, so these may still be the same cluster's.
+        if (!hasSameCa(s)) all.addAll(s.addresses.list("urls", String.class));
         return all.stream().map(URI::create).distinct().toList();
     }
 
@@ -103,10 +105,13 @@ final class Addresses {
 
     /** Empty if the operator has named another server since. */
     private Json stored(State s) {
+        return hasSameCa(s) && given.containsAll(s.addresses.list("given", String.class)) ? s.addresses : Json.EMPTY;
+    }
+
+    private boolean hasSameCa(State s) {
         List<String> before = s.addresses.list("ca", String.class);
         List<String> now = settings.ca().setting().fingerprints();
-        boolean isSameCa = before.isEmpty() ? now.isEmpty() : !Collections.disjoint(before, now);
-        return isSameCa && given.containsAll(s.addresses.list("given", String.class)) ? s.addresses : Json.EMPTY;
+        return before.isEmpty() ? now.isEmpty() : !Collections.disjoint(before, now);
     }
 
     private static List<String> urls(Json response) {

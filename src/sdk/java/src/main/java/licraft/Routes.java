@@ -14,6 +14,8 @@ final class Routes {
     private static final int FIRST_TRY = 400;
     /** A company's firewall drops packets. After this time, its proxy can respond before an outage is reported. */
     private static final int BEFORE_PROXY = 900;
+    /** For the direct way while only the company's proxy has worked. */
+    private static final int BEHIND_FIREWALL = 50;
     /** Another node takes over within this time. */
     private static final long TAKEOVER = 15_000;
 
@@ -69,6 +71,10 @@ final class Routes {
 
     private int connectWait(URI url, List<InetAddress> addresses, Search search) {
         if (search.hasUntried) return FIRST_TRY;
+        // The proxy has led to a standby. The active node is behind the same firewall.
+        if (!hasConnectedDirectly && !fallbacks.isEmpty() && CompanyProxy.isPublic(url.getHost(), addresses)) {
+            return BEHIND_FIREWALL;
+        }
         boolean isFirst = !hasConnectedDirectly && !silent.containsKey(url);
         return isFirst && CompanyProxy.isPublic(url.getHost(), addresses) ? BEFORE_PROXY : Connection.WAIT;
     }
