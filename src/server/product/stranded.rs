@@ -46,7 +46,7 @@ impl Sightings {
             let awaits_jobs =
                 last_job.is_some_and(|at| at.elapsed() < AFTER_LAST_JOB) && state.product_hosts().len() > 1;
             if stranded.after_failover.count > 0 || !awaits_jobs {
-                keep(context, &state, Stranded::NODE_ADDRESS, at_one_node(&stranded.after_failover)).await;
+                keep(context, &state, Stranded::NODE_ADDRESS, at_one_node(&stranded)).await;
             }
             keep(context, &state, Stranded::FORMER_ADDRESS, at_no_node(&stranded.now)).await;
         }
@@ -87,16 +87,21 @@ async fn keep(context: &ProductContext, state: &State, source: &str, words: Opti
     }
 }
 
-fn at_one_node(affected: &Affected) -> Option<(String, String)> {
+fn at_one_node(stranded: &Stranded) -> Option<(String, String)> {
+    let affected = &stranded.after_failover;
     let host = affected.hosts.first()?;
     let subject = products(affected, "reaches", "reach");
     let message = format!(
-        "{subject} the cluster only at a node's own address ({}), and would not survive a failover.",
+        "{subject} the cluster only at a node's own address ({}), and would not survive a failover or a switchover.",
         hosts(affected)
     );
+    // Halfway through that advice, the old address is already free.
+    let remedy = match stranded.now.hosts.first() {
+        Some(former) => format!("run `licraft ha deploy --vip {former}`"),
+        None => format!("give the host at {host} a new address, and run `licraft ha deploy --vip {host}`"),
+    };
     let action = format!(
-        "Products with a current SDK learn all addresses at their next contact. For older ones, give the host at {host} \
-         a new address, and run `licraft ha deploy --vip {host}`. {}",
+        "Products with a current SDK learn all addresses at their next contact. For older ones, {remedy}. {}",
         examples(affected)
     );
     Some((message, action))

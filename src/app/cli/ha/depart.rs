@@ -4,9 +4,11 @@ use super::super::Context;
 use super::super::error::CliError;
 use super::super::terminal::Yes;
 use crate::cli::console::errln;
+use license::Stranded;
 use net::{AdminError, Kind};
 use proto::admin::{
-    ClusterClient, ClusterState, ClusterStatus, NodeRole, RemoveRequest, StatusRequest, TeardownRequest,
+    AlertsClient, ClusterClient, ClusterState, ClusterStatus, ListAlertsRequest, NodeRole, RemoveRequest,
+    StatusRequest, TeardownRequest,
 };
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
@@ -37,6 +39,7 @@ pub struct TeardownArgs {
 }
 
 pub async fn remove(args: RemoveArgs, context: &Context) -> Result<ExitCode, CliError> {
+    warn_of_stranded_products(&args.node, context).await?;
     args.yes.confirm(&format!(
         "{} will be retired. It can only join a cluster again as a new node. Continue?",
         args.node
@@ -44,6 +47,19 @@ pub async fn remove(args: RemoveArgs, context: &Context) -> Result<ExitCode, Cli
     context.operate("removing", RemoveRequest { node: args.node.clone() }, ClusterClient::remove).await?;
     context.done(&format!("{} was removed from the cluster.", args.node), &());
     Ok(ExitCode::SUCCESS)
+}
+
+async fn warn_of_stranded_products(node: &str, context: &Context) -> Result<(), CliError> {
+    let client = context.client().await?;
+    // Without a list of alerts, the removal itself says what is wrong, or is the way out.
+    let Ok(list) = client.direct(ListAlertsRequest::default(), AlertsClient::list).await else { return Ok(()) };
+    if let Some(alert) = list.alerts.iter().find(|alert| alert.source == Stranded::NODE_ADDRESS) {
+        errln!(
+            "Warning: {} If that is the address of {node}, keep its host running until they are gone from `licraft status`.",
+            alert.message
+        );
+    }
+    Ok(())
 }
 
 pub async fn teardown(args: TeardownArgs, context: &Context) -> Result<ExitCode, CliError> {

@@ -68,8 +68,8 @@ pub async fn run(args: JoinArgs, context: &Context) -> Result<ExitCode, CliError
     context.operate("joining", request, ClusterClient::provision).await?;
     let role = if witness { "witness" } else { "standby" };
     let next = "If the cluster is deployed, it adds this node automatically. If not, run\n\
-                `licraft ha deploy --vip ADDRESS` on the node that created the code, after all nodes have joined.\n\
-                Behind a load balancer, use --name HOST instead";
+                `licraft ha deploy` on the node that created the code, after all nodes have joined.\n\
+                Add --vip ADDRESS for a virtual IP, or --name HOST behind a load balancer";
     context.done(&format!("This node has joined as {role}.\n{next}."), &());
     Ok(ExitCode::SUCCESS)
 }
