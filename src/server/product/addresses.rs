@@ -86,9 +86,8 @@ impl Service {
             return;
         }
         let host = arrival.host(&state, endpoint);
-        // While the server has only this host, the time of the last contact says the same without a record.
-        let is_implied = known.is_empty() && state.product_hosts() == [host.as_str()];
-        if !known.contains(&host) && !is_implied && state.has_product_addresses() {
+        // A standalone server records it too: the first failover can come before the product's next contact.
+        if !known.contains(&host) && state.has_product_addresses() {
             self.leases.sightings.note(id, Some(host));
         }
     }
