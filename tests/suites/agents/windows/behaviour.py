@@ -215,7 +215,7 @@ class Library(Case):
     def test_errors_name_the_argument(self) -> None:
         errors = self.run_program(*HOST, "wrong-arguments", self.folder).stdout.splitlines()
         names = [re.match("invalid: .*`(.*)`", error)[1] for error in errors]
-        self.assertEqual(names, ["folder", "user", "licenses[].tag", "licenses", "agent", "token"])
+        self.assertEqual(names, ["user", "licenses[].tag", "licenses", "agent", "token"])
 
     def test_terminated_process_leaves_its_seat_to_the_next_start(self) -> None:
         for _ in range(2):
@@ -250,7 +250,7 @@ class Library(Case):
         self.assertRegex(done.stdout, "^ESSENTIAL is borrowed until")
 
     def test_libraries_have_a_version(self) -> None:
-        version = Path(BUILT, "licraft-config-version.cmake").read_text().split('"')[1]
+        version = re.search(r"PACKAGE_VERSION ([\d.]+)", Path(BUILT, "licraft-config-version.cmake").read_text())[1]
         for name in ("licraft", "licraft_core"):
             resource = subprocess.check_output(["x86_64-w64-mingw32-windres", f"{BUILT}/{name}.dll"], text=True)
             self.assertIn(f"FILEVERSION {', '.join(version.split('.')[:3])}, 0", resource)

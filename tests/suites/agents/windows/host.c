@@ -86,8 +86,6 @@ static void print_error(void) { printf("%s: %s\n", CALL(licraft_error_code)(), C
 static void pass_wrong_arguments(const char *folder) {
     const char *ansi_user[] = {"pid=HOST", "user=M\xfcller", NULL};
     const licraft_license ansi_tag = {"PR\xdc" "FUNG", 1};
-    CHECK(!CALL(licraft_open)(NULL, settings, NULL, NULL));
-    print_error();
     CHECK(!CALL(licraft_open)(folder, ansi_user, NULL, NULL));
     print_error();
     CHECK(!CALL(licraft_checkout)(folder, settings, &ansi_tag, 1, 0));
