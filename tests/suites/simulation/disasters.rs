@@ -3,7 +3,6 @@
 use crate::episodes::copy_directory;
 use crate::faults::{PARTITION, all_routes, impair};
 use crate::node::Node;
-use crate::products::SEAT_LEASE;
 use crate::world::{FAILOVER_LIMIT, SECOND, World, note};
 use anyhow::{Result, ensure};
 use proto::admin::{ClusterState, ClusterStatus, PeerCause, Remedy};
@@ -87,8 +86,6 @@ pub async fn old_image(world: &World) -> Result<()> {
     if world.history.generation() != Some(0) {
         return Ok(());
     }
-    // The holders of seats learn the addresses with their next renewal.
-    sleep(SEAT_LEASE / 2).await;
     let first = &world.nodes[0];
     let outage = first.terminate().await?;
     world.until_served("another node serves").await?;

@@ -115,7 +115,7 @@ pub async fn run(options: &Options) -> Result<()> {
     setup::deploy(world).await?;
     Operator::new(world).restore_cluster().await?;
     let products = match first_products {
-        Some(products) => products,
+        Some(products) => products.until_all_informed().await.map(|()| products)?,
         None => Products::start(world, &token).await?,
     };
     world.data_nodes().for_each(|node| spawn(history::administer(world, node)));

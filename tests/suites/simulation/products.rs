@@ -60,6 +60,13 @@ impl Products {
         Ok(products)
     }
 
+    /// The manual has the operator wait for this after the deployment, because nothing else can tell a product.
+    pub async fn until_all_informed(&self) -> Result<()> {
+        let nodes = self.world.data_nodes().count();
+        let are_informed = async || Ok(self.all.iter().all(|product| product.core.borrow().urls().len() >= nodes));
+        self.world.eventually("each product knows all data nodes", 4 * SEAT_LEASE, are_informed).await
+    }
+
     pub async fn until_all_granted(&self) -> Result<()> {
         let since = Some(Instant::now());
         self.is_ending.set(true);
