@@ -793,7 +793,7 @@ fn the_commands_for_the_cluster() {
     let made = json(&node, &["ha", "generate-keys", "--nodes", "1"]);
     assert_eq!((&made["code"], &made["nodes"]), (&"AB-CD".into(), &1.into()));
     let run = table(&node, &["ha", "provision-witness", "--join", "192.168.1.5:7441", "--code", "AB-CD"]);
-    assert!(run.contains("`licraft ha deploy --vip ADDRESS` on the node"), "{run}");
+    assert!(run.contains("`licraft ha deploy` on the node"), "{run}");
     assert_eq!(run, table(&node, &["ha", "join", "192.168.1.5:7441", "--witness", "--code", "AB-CD"]));
     assert!(run.contains("joined as witness"), "{run}");
     assert_eq!(node.cluster.calls.lock().pop().unwrap(), "provision 192.168.1.5:7441 true");

@@ -148,7 +148,7 @@ impl Year {
             };
             let is_announced = subscription.is_refunded || self.announced.iter().any(is_warning);
             assert!(is_announced, "an alert has named the date in time: {context}");
-            assert!(said.contains("ask the vendor"), "the denial says what to do: {context}");
+            assert!(said.contains("Ask your license administrator"), "the denial says what to do: {context}");
             assert_ne!(self.site.status(tag), "in-compliance", "{context}");
             *denials += 1;
         }
