@@ -18,7 +18,6 @@
 //!
 //! `-- compare A B` makes the same trials in turns, on clusters of these two programs.
 //! `-- python A PYTHON_A B PYTHON_B` compares `host`, with a product in each interpreter's SDK as the client.
-//! `-- sdk PYTHON` measures such a product without and with a virtual IP, and in the takeover of a pair.
 
 #![allow(clippy::unwrap_used)] // The lab of the tests; a failed trial ends the measurement.
 
@@ -73,11 +72,6 @@ fn main() {
         && verb == "python"
     {
         return python::compare([[a, python_a], [b, python_b]], if quick { 3 } else { 10 });
-    }
-    if let [verb, python] = named[..]
-        && verb == "sdk"
-    {
-        return python::measure(python, if quick { 3 } else { 10 });
     }
     if named == ["container"] {
         return container::compare(if quick { 3 } else { 20 });

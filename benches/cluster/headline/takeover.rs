@@ -8,14 +8,40 @@ use std::io::{BufRead, BufReader};
 use std::path::Path;
 use std::process::Stdio;
 use testkit::cluster::{CLIENT, Cluster, PRIMARY, SECONDARY, VIP, WITNESS, path, text};
-use testkit::lab::Net;
+use testkit::lab::{Net, succeeded};
 
 const PRODUCT: &str = include_str!("../../network/product.py");
 /// The product also waits for the grant that is open at the end of this time.
 const PRODUCT_SECONDS: &str = "4";
-const TOPOLOGIES: [(&str, &[&str]); 2] = [
-    ("two data nodes and a witness", &[PRIMARY, SECONDARY, WITNESS]),
-    ("two data nodes and a tiebreaker", &[PRIMARY, SECONDARY]),
+const THREE: &[&str] = &[PRIMARY, SECONDARY, WITNESS];
+const PAIR: &[&str] = &[PRIMARY, SECONDARY];
+
+struct Site {
+    name: &'static str,
+    nodes: &'static [&'static str],
+    has_vip: bool,
+    instances: usize,
+}
+
+const SITES: [Site; 4] = [
+    Site { name: "two data nodes and a witness", nodes: THREE, has_vip: false, instances: 0 },
+    Site { name: "the same with a virtual IP", nodes: THREE, has_vip: true, instances: 0 },
+    Site { name: "two data nodes and a tiebreaker", nodes: PAIR, has_vip: true, instances: 0 },
+    Site { name: "the same with 100,000 product instances", nodes: PAIR, has_vip: true, instances: 100_000 },
+];
+
+/// A column of the table.
+struct Trial {
+    heading: &'static str,
+    /// The first argument of product.py.
+    product: &'static str,
+    is_active_lost: bool,
+}
+
+const TRIALS: [Trial; 3] = [
+    Trial { heading: "active node lost: `Agent`", product: "agent", is_active_lost: true },
+    Trial { heading: "active node lost: `Checkout`", product: "checkout", is_active_lost: true },
+    Trial { heading: "standby lost: `Checkout`", product: "checkout", is_active_lost: false },
 ];
 
 pub fn measure(run: &Run) -> Result<String> {
@@ -23,50 +49,75 @@ pub fn measure(run: &Run) -> Result<String> {
     let sdk = run.args.python_sdk.as_deref().context("this part needs --python-sdk")?;
     let rounds = run.rounds(6);
     let mut rows = Vec::new();
-    for (name, nodes) in TOPOLOGIES {
-        let mut row = vec![name.to_owned()];
-        for is_active_lost in [true, false] {
-            // Each trial has its own cluster, because a pair waits longer for a standby that it keeps losing.
-            let gaps = (0..rounds).map(|_| trial(deploy(&run.args.program, nodes), sdk, is_active_lost));
-            row.push(Runs(gaps.collect::<Result<_>>()?).summary("ms"));
+    for site in &SITES {
+        let mut cluster = deploy(run, site)?;
+        let mut gaps = TRIALS.map(|_| Runs::default());
+        // The trials take turns, because an active node waits longer for a standby that it keeps losing.
+        for _ in 0..rounds {
+            for (trial, gaps) in TRIALS.iter().zip(&mut gaps) {
+                gaps.0.push(longest_gap_ms(&mut cluster, sdk, trial)?);
+            }
         }
-        rows.push(row);
+        let cells = gaps.iter().map(|gaps| gaps.summary("ms"));
+        rows.push(std::iter::once(site.name.to_owned()).chain(cells).collect());
     }
+    let headings = [&["topology"][..], &TRIALS.map(|trial| trial.heading)].concat();
     Ok(format!(
         "### Takeover\n\n\
-         This is the longest interruption for a product with the Python SDK's default settings, when a host loses \
-         power. Rounds: {rounds}.\n\n{}",
-        table(&["topology", "the active node is lost", "the standby is lost"], rows)
+         This is the longest time without a license when a host loses power, with the Python SDK's default settings. \
+         The `Agent` is registered and keeps its connection. Each `Checkout` starts anew, as a product does when a \
+         user opens it. Rounds: {rounds}.\n\n{}",
+        table(&headings, rows)
     ))
 }
 
-fn deploy(program: &Path, nodes: &[&str]) -> Cluster {
-    let mut cluster = Cluster::running(&path(program), nodes, "");
+fn deploy(run: &Run, site: &Site) -> Result<Cluster> {
+    let program = path(&run.args.program);
+    let mut cluster = Cluster::running(&program, site.nodes, "");
     let tiebreaker = cluster.host(CLIENT).address().to_string();
-    let option = if nodes.contains(&WITNESS) { &[][..] } else { &["--tiebreaker", &tiebreaker] };
-    cluster.run(PRIMARY, &[&["ha", "deploy", "--vip", VIP], option].concat());
+    let mut command = vec!["ha", "deploy"];
+    if site.has_vip {
+        command.extend(["--vip", VIP]);
+    }
+    if site.nodes == PAIR {
+        command.extend(["--tiebreaker", &tiebreaker]);
+    }
+    cluster.run(PRIMARY, &command);
     cluster.licensed();
     cluster.normal();
-    cluster
+    if site.instances > 0 {
+        let instances = if run.args.quick { site.instances / 100 } else { site.instances }.to_string();
+        // One request for each instance, so that each holds a license.
+        let options = ["--instances", &instances, "--requests", &instances, "--duration", "600", "--verify", "0"];
+        succeeded("the registrations", cluster.simulate_with(&program, &options).wait_with_output()?);
+    }
+    Ok(cluster)
 }
 
-/// Returns the longest time without a grant, in milliseconds.
-fn trial(mut cluster: Cluster, sdk: &Path, is_active_lost: bool) -> Result<f64> {
+/// Cuts the power of one host beneath a product, and then restores the cluster.
+fn longest_gap_ms(cluster: &mut Cluster, sdk: &Path, trial: &Trial) -> Result<f64> {
     let token = cluster.json(PRIMARY, &["token", "create", "--account", "TEST-1"]);
-    let is_primary_lost = (cluster.active() == PRIMARY) == is_active_lost;
+    let is_primary_lost = (cluster.active() == PRIMARY) == trial.is_active_lost;
     let lost = if is_primary_lost { PRIMARY } else { SECONDARY };
+    let connect = |cluster: &Cluster, is_connected| {
+        for net in [Net::Public, Net::Private] {
+            cluster.lab.connect(&cluster.host(lost), net, is_connected);
+        }
+    };
     let mut command = cluster.host(CLIENT).command("python3");
-    command.args(["-c", PRODUCT, PRODUCT_SECONDS]).stdout(Stdio::piped());
+    command.args(["-c", PRODUCT, trial.product, PRODUCT_SECONDS]).stdout(Stdio::piped());
     let mut product = command.env("PYTHONPATH", sdk).env("LICRAFT_CONNECTION", text(&token, "connection")).spawn()?;
     let mut lines = BufReader::new(product.stdout.take().context("the product has no output")?).lines();
     lines.next().context("the product did not get its first license")??;
 
     std::thread::sleep(KILL_AFTER);
-    for net in [Net::Public, Net::Private] {
-        cluster.lab.connect(&cluster.host(lost), net, false);
-    }
+    connect(cluster, false);
     cluster.kill(lost);
     let longest = lines.next().context("the product has failed")??.parse()?;
     ensure!(product.wait()?.success(), "the product has failed");
+
+    connect(cluster, true);
+    cluster.start(lost);
+    cluster.normal();
     Ok(longest)
 }
