@@ -14,6 +14,7 @@ use licraft_orders::{
     SubscriptionStatus,
 };
 use requests::{Request, TAGS, Vendor};
+use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
 const REQUESTS: usize = 40;
@@ -117,34 +118,59 @@ fn live(seed: u64, seen: &mut BTreeMap<&'static str, u64>) {
         let now = vendor.now;
         let (Request::Book(json, _) | Request::Entitle(json)) = &request;
         println!("seed {seed}, {} ({}): {json}", now.day(), now.0);
-        let Ok(next) = central.after(&request, now) else { continue };
-        let mut count = |what| *seen.entry(what).or_default() += 1;
+        central = checked(central, &request, now, seen);
+    }
+}
 
-        next.book.check().unwrap();
-        let stored = serde_json::to_string(next.book.orders()).unwrap();
-        assert_eq!(serde_json::from_str::<Vec<OrderRecord>>(&stored).unwrap(), next.book.orders());
+/// Central after the request, which must keep the promises unless it is refused.
+fn checked(central: Central, request: &Request, now: Millis, seen: &mut BTreeMap<&'static str, u64>) -> Central {
+    let Ok(next) = central.after(request, now) else { return central };
+    let mut count = |what| *seen.entry(what).or_default() += 1;
 
-        if let Request::Book(action, _) = &request {
-            let action: OrderAction = serde_json::from_value(action.clone()).unwrap();
-            if is_about_the_future(&action) {
-                count("change");
-                for days in [0, 1, 10, 45] {
-                    let at = Millis(Day::of(now).start().0 - 1 - days * Millis::DAY);
-                    assert_eq!(next.purchased(at), central.purchased(at), "the past stays, {days} days ago");
-                }
-            }
-            // A state of this moment is the newest one.
-            if let OrderAction::Set(_, state) = &action
-                && state.event_time.is_none()
-            {
-                count("state");
-                assert_has_state(&next, next.find(&action).unwrap(), state, now);
-                let repeated = next.after(&request, now).unwrap();
-                assert_eq!(repeated.book.news(&next.book), [""; 0], "a repeated state changes nothing");
+    next.book.check().unwrap();
+    let stored = serde_json::to_string(next.book.orders()).unwrap();
+    assert_eq!(serde_json::from_str::<Vec<OrderRecord>>(&stored).unwrap(), next.book.orders());
+
+    if let Request::Book(action, _) = request {
+        let action: OrderAction = serde_json::from_value(action.clone()).unwrap();
+        if is_about_the_future(&action) {
+            count("change");
+            for days in [0, 1, 10, 45] {
+                let at = Millis(Day::of(now).start().0 - 1 - days * Millis::DAY);
+                assert_eq!(next.purchased(at), central.purchased(at), "the past stays, {days} days ago");
             }
         }
-        central = next;
+        // A state of this moment is the newest one.
+        if let OrderAction::Set(_, state) = &action
+            && state.event_time.is_none()
+        {
+            count("state");
+            assert_has_state(&next, next.find(&action).unwrap(), state, now);
+            let repeated = next.after(request, now).unwrap();
+            assert_eq!(repeated.book.news(&next.book), [""; 0], "a repeated state changes nothing");
+        }
     }
+    next
+}
+
+/// Sets these states of one subscription, each at its hour from 2030-01-01 on.
+fn set_in_turn(states: &[(u64, Value)]) {
+    let (mut central, mut seen) = (Central::new(), BTreeMap::new());
+    for (hour, state) in states {
+        let request = Request::Book(json!({"set": ["sub_1", state]}), false);
+        central = checked(central, &request, Millis(21_915 * Millis::DAY + hour * 3_600_000), &mut seen);
+    }
+    assert_eq!(seen["state"], states.len() as u64, "a state was refused");
+}
+
+#[test]
+fn a_payment_for_today_counts_after_a_trial_was_cancelled_today() {
+    let state = |status, paid_until| json!({"status": status, "paid_until": paid_until, "items": [{"tag": "BASE", "quantity": 5}]});
+    set_in_turn(&[
+        (1, state("trial", "2030-01-30")),
+        (2, state("cancelled", "2030-01-30")),
+        (3, state("active", "2030-01-01")),
+    ]);
 }
 
 #[test]
@@ -155,5 +181,7 @@ fn every_way_to_sell_keeps_the_invariants_and_the_promises_of_the_manual() {
         setting("LICRAFT_ORDERS_SEEDS", if std::env::var_os("LICRAFT_TEST_ALL").is_some() { 5_000 } else { 200 });
     let mut seen = BTreeMap::new();
     (first..first + seeds).for_each(|seed| live(seed, &mut seen));
+    // Rare: two items have had one license, and a state that ends is repeated.
+    live(5_974, &mut seen);
     assert!(seeds < 4 || ["change", "state"].iter().all(|what| seen[what] > seeds), "too little happened: {seen:?}");
 }

@@ -14,6 +14,7 @@ use crate::order::OrderRecord;
 use crate::refusal::{Result, invalid};
 use documents::TermTerms;
 use license::Millis;
+use std::cmp::Reverse;
 use std::collections::VecDeque;
 
 impl Book {
@@ -100,11 +101,11 @@ impl Update<'_, '_> {
         Ok(())
     }
 
-    /// The items that go on come first.
+    /// The items that go on come first, and then those that were cancelled, from the latest end.
     fn items(&self, first: usize) -> Vec<LineId> {
         let mut items: Vec<_> =
             (0..self.book.orders()[first].lines.len()).map(|line| LineId { order: first, line }).collect();
-        items.sort_by_key(|item| self.is_cancelled(*item));
+        items.sort_by_key(|item| self.book.last_term(*item).cancelled_at().map(Reverse));
         items
     }
 
@@ -225,7 +226,9 @@ impl Update<'_, '_> {
         let ordered_until = if last.is_void() { Millis(0) } else { last.ends()? };
         let is_paid = state.status != SubscriptionStatus::Trial;
         let ends_trial = is_paid && self.is_trial(last);
-        let first_payment_failed = ends_trial && !last.is_void() && !self.pays_after(last, end);
+        // A trial that was cancelled today cannot cover the rest of the day.
+        let lacks_today = now < end && last.is_over(now);
+        let first_payment_failed = ends_trial && !last.is_void() && !lacks_today && !self.pays_after(last, end);
         if end <= ordered_until || first_payment_failed {
             return None;
         }
