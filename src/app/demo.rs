@@ -76,19 +76,25 @@ async fn play(start: Start, args: DemoArgs) -> Result<ExitCode> {
         None => tempfile::Builder::new().prefix("licraft-demo-").tempdir()?.keep(),
     };
     let mut plan = Plan { dir, ports };
-    // A demo that is kept must find its ports again, so only a temporary one moves.
-    if fresh && args.port_base.is_none() && plan.move_to_free_ports() {
+    let old = plan.dir.join(setup::DONE).exists();
+    if old {
+        // The nodes, central and the products have stored each other's ports.
+        plan.ports = plan.configured_ports()?;
+        if args.port_base.is_some() && plan.ports != ports {
+            bail!(
+                "the demo in {} keeps the ports that it was created with; omit --port-base, or use another directory",
+                plan.dir.display()
+            );
+        }
+    } else if args.port_base.is_none() && plan.move_to_free_ports() {
         outln!("The usual ports are in use, so this demo uses those from {}.", plan.ports.gui);
     }
     let busy = plan.busy();
     if !busy.is_empty() {
         let busy: Vec<String> = busy.iter().map(ToString::to_string).collect();
-        bail!(
-            "these addresses are in use: {}; stop the programs that use them, or choose other ports with --port-base",
-            busy.join(", ")
-        );
+        let other_ports = if old { "" } else { ", or choose other ports with --port-base" };
+        bail!("these addresses are in use: {}; stop the programs that use them{other_ports}", busy.join(", "));
     }
-    let old = plan.dir.join(setup::DONE).exists();
     if !old && !fresh && plan.dir.read_dir().is_ok_and(|mut entries| entries.next().is_some()) {
         bail!("{} is not empty and contains no finished demo; use an empty directory", plan.dir.display());
     }

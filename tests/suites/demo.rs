@@ -10,17 +10,22 @@ use testkit::ports::port;
 #[test]
 fn the_demo_continues_after_its_active_node_was_killed() {
     let dir = tempfile::tempdir().unwrap();
-    proves_the_failover(dir.path());
-    // The resumed demo has one more product than a new one.
-    proves_the_failover(dir.path());
+    proves_the_failover(dir.path(), &["--port-base", &port(30).to_string()]);
+
+    let moved = run_demo(dir.path(), &["--port-base", &port(40).to_string()]);
+    assert_eq!(moved.status.code(), Some(1));
+    assert!(String::from_utf8_lossy(&moved.stderr).contains("omit --port-base"), "{moved:?}");
+    // The resumed demo finds its ports, and has one more product than a new one.
+    proves_the_failover(dir.path(), &[]);
 }
 
-fn proves_the_failover(dir: &std::path::Path) {
-    let output = Command::new(env!("CARGO_BIN_EXE_licraft"))
-        .args(["demo", "--non-interactive", "--port-base", &port(30).to_string(), "--dir"])
-        .arg(dir.join("demo"))
-        .output()
-        .unwrap();
+fn run_demo(dir: &std::path::Path, options: &[&str]) -> std::process::Output {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_licraft"));
+    command.args(["demo", "--non-interactive", "--dir"]).arg(dir.join("demo")).args(options).output().unwrap()
+}
+
+fn proves_the_failover(dir: &std::path::Path, options: &[&str]) {
+    let output = run_demo(dir, options);
     let said = String::from_utf8_lossy(&output.stdout);
     let errors = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{}\n{said}\n{errors}", output.status);

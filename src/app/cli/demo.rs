@@ -14,7 +14,7 @@ pub struct Args {
     /// Data directory. An existing demo in it is resumed. Default: a new temporary directory.
     #[arg(long, value_name = "DIR")]
     dir: Option<PathBuf>,
-    /// First port to use; the other ports follow it.
+    /// First port to use; the other ports follow it. A resumed demo keeps its ports.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1024..=65000), help_heading = "Advanced")]
     port_base: Option<u16>,
     /// Run without user input: kill the active node, check that nothing was lost, and exit.

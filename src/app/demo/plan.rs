@@ -1,5 +1,6 @@
 //! The addresses, ports and folders of the demo.
 
+use anyhow::{Context, Result};
 use std::net::{IpAddr, SocketAddr, TcpListener};
 use std::path::PathBuf;
 
@@ -26,7 +27,7 @@ pub const NODES: [Node; 3] = [
 const SPARE_PORTS: std::ops::Range<u16> = 18_440..18_540;
 
 /// The ports. They are the same on every address.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Ports {
     pub gui: u16,
     pub product: u16,
@@ -62,6 +63,16 @@ pub struct Plan {
 }
 
 impl Plan {
+    /// The ports of the demo that the directory already contains.
+    pub fn configured_ports(&self) -> Result<Ports> {
+        let file = self.config_file(&NODES[0]);
+        let text = std::fs::read_to_string(&file).with_context(|| format!("reading {}", file.display()))?;
+        let https = config::Config::parse(&text).with_context(|| format!("reading {}", file.display()))?.https;
+        let usual = Ports::new(None);
+        let is_usual = (https.gui.port(), https.product.port()) == (usual.gui, usual.product);
+        Ok(if is_usual { usual } else { Ports::new(Some(https.gui.port())) })
+    }
+
     /// The addresses of the demo that cannot be bound now.
     #[must_use]
     pub fn busy(&self) -> Vec<SocketAddr> {

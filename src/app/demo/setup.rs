@@ -66,7 +66,7 @@ pub async fn resume(plan: Plan) -> Result<Scene> {
     scene.central_password = kept["central_password"].as_str().map(str::to_owned);
     scene.job_token = kept["job_token"].as_str().map(str::to_owned);
     scene.start(CENTRAL)?;
-    // The ports may differ from the last run.
+    // The directory may have moved since the last run.
     write_node_files(&scene.plan)?;
     for node in &NODES {
         scene.start(node.name)?;
