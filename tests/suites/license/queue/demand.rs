@@ -166,3 +166,18 @@ fn the_smallest_pool_serves_its_share_at_once_and_one_seat_less_does_not() {
         assert_eq!([smallest - 1, smallest].map(is_enough), [false, true]);
     }
 }
+
+#[test]
+fn more_seats_do_not_lengthen_the_waits_that_still_go_on() {
+    let mut farm = Farm { checks: false, ..Farm::empty(DATA_VERSION, 5) };
+    farm.buy([1, 1, 1], OverUse::Refuse);
+    farm.request(0, [1, 0, 0], once("ann"), false);
+    farm.server.now += 30 * Millis::MINUTE;
+    farm.request(0, [0, 0, 0], once("ann"), false);
+    for n in 1..5 {
+        farm.request(n, [1, 0, 0], Sender { waits: true, ..once("ann") }, false);
+    }
+    farm.pass(Millis::MINUTE);
+    let recorded = Workload::of(&farm.server.state, farm.pool(0).unwrap(), Millis(0)..Millis(u64::MAX));
+    assert_eq!([1, 2, 3, 4].map(|seats| recorded.replay(seats).waited / Millis::MINUTE), [3, 2, 1, 0]);
+}

@@ -1,4 +1,4 @@
-//! The recorded requests of a pool, and their replay with another number of seats. `docs/demand.md` has the limits.
+//! The recorded requests of a pool, and their replay with another number of seats. `docs/reference/demand.md` has the limits.
 
 mod inference;
 mod need;
@@ -231,7 +231,10 @@ impl<'a> Replay<'a> {
         if !self.workload.period.contains(&request.arrival) {
             return;
         }
-        let waited = now - request.arrival;
+        // A wait that still goes on counts up to the present in every pool, or a larger pool could seem slower.
+        let still_waits = request.start.is_none() && request.deadline() > self.workload.now;
+        let until = if still_waits { now.min(self.workload.now.max(request.arrival + 1)) } else { now };
+        let waited = until - request.arrival;
         let estimate = &mut self.estimate;
         estimate.requests += 1;
         estimate.served_at_once += u64::from(waited == 0 && !is_denied);
