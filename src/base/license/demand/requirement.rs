@@ -1,4 +1,4 @@
-//! How many licenses a pool needs. All purchase advice starts here; `docs/demand.md` has the method.
+//! How many licenses a pool needs. All purchase advice starts here; `docs/reference/demand.md` has the method.
 
 use super::limits::LONGEST_START;
 use super::records::Sequel;
