@@ -50,6 +50,8 @@ pub struct Holder {
     pub overdue: bool,
     pub removed: bool,
     pub overridden: bool,
+    /// Since that answer, another product has taken the substitute that covered it.
+    pub lost_substitute: bool,
 }
 
 impl Holder {
@@ -268,7 +270,12 @@ impl Model {
             other != place && self.related(short, tag) && self.given.iter().any(gave)
         });
         let still_held: i64 = after_transfer.map(|(key, _)| -self.room(key.0, key.1, booked).min(0)).sum();
-        unreserved.max(own.min(self.room(place, tag, booked))) - still_held
+        // "A new term does not add to the licenses in their grace period", even in another virtual account.
+        let graced = |places: &[usize]| self.graced(places, tag, self.grace[tag]) as i64;
+        let replaced = (0..3).map(|place| graced(&[place])).sum::<i64>() - graced(&[0, 1, 2]);
+        let short: i64 =
+            (0..3).filter(|other| *other != place).map(|other| -self.room(other, tag, booked).min(0)).sum();
+        unreserved.max(own.min(self.room(place, tag, booked))) - still_held.max(short.min(replaced))
     }
 
     /// Judges the answer to a product, which may have asked to borrow until a date.
@@ -304,7 +311,14 @@ impl Model {
             None => (now + ANSWER_LIFE, NEVER),
         };
         let (uses, told) = (shown.count, shown.clone());
-        self.holders.insert(id, Holder { uses, told, heard: now, ends, free_by, overdue: false, ..old });
+        self.holders.insert(
+            id,
+            Holder { uses, told, heard: now, ends, free_by, overdue: false, lost_substitute: false, ..old },
+        );
+        if grew && tag == PRO && self.covers && self.lacks(place, BASE) > 0 {
+            let displaced = self.holders.values_mut().filter(|h| (h.place, h.tag) == (place, BASE));
+            displaced.for_each(|h| h.lost_substitute = true);
+        }
         self.count("granted by substitution", grew && self.sum(place, tag, used) > self.plan.at(place, tag, now));
         if shown.count > 0 && tag != OPEN {
             self.judge_dates(&old, &shown, borrow);
@@ -414,7 +428,8 @@ impl Model {
         let from = self.now - grace;
         let former = self.former.iter().filter_map(|former| match former.replaced {
             replaced if replaced > heard => Some((&former.plan, self.now)),
-            replaced => (former.by_transfer && replaced > from).then_some((&former.plan, replaced)),
+            // "A shortage after a transfer gets a grace period too, which starts at the transfer."
+            _ => former.transfer.filter(|at| (from + 1..=self.now).contains(at)).map(|at| (&former.plan, at)),
         });
         let quantities = former.chain([(&self.plan, self.now)]).map(|(plan, to)| match to == self.now {
             true => plan.usable(&[place], tag, grace, to),
@@ -433,7 +448,9 @@ impl Model {
         self.count("used in the grace", self.grace[tag] > 0);
         let family = if tag == BASE && self.covers { vec![BASE, PRO] } else { vec![tag] };
         let grace = family.iter().map(|tag| self.grace[tag]).max().unwrap();
-        let counted = |h: &&Holder| !h.overridden && h.uses > 0 && (!h.leases() || h.heard + HOUR > self.now);
+        // "A product learns of a cancellation, or that it has lost a substitute, only at its next contact."
+        let is_informed = |h: &Holder| !h.lost_substitute && (!h.leases() || h.heard + HOUR > self.now);
+        let counted = |h: &&Holder| !h.overridden && h.uses > 0 && is_informed(h);
         let holders = || self.holders.values().filter(|h| h.place == place && family.contains(&h.tag)).filter(counted);
         let within = holders().all(|oldest| {
             let held: u64 = holders().filter(|h| h.heard >= oldest.heard).map(|h| h.uses).sum();

@@ -115,7 +115,8 @@ impl Plan {
 pub struct Former {
     pub plan: Plan,
     pub replaced: u64,
-    pub by_transfer: bool,
+    /// If a transfer has replaced the plan: when it takes effect, which is later for a future term.
+    pub transfer: Option<u64>,
 }
 
 impl Model {
@@ -156,7 +157,7 @@ impl Model {
         for gone in self.plan.0.iter().filter(|old| (since..=self.now).contains(&old.start) && !stays(old)) {
             self.homes.remove(&gone.series);
         }
-        self.adopt(plan, false);
+        self.adopt(plan, None);
         self.follow_series(since);
         self.note_shortages(since);
     }
@@ -181,7 +182,7 @@ impl Model {
         }
         let related = || TAGS.into_iter().filter(|other| self.related(other, tag));
         let covered: Vec<_> = related().filter(|tag| self.room(from, tag, booked) >= 0).collect();
-        self.adopt(plan, true);
+        self.adopt(plan, Some(start));
         for tag in covered {
             self.transferred_in_use.insert((from, tag), (self.now, self.lacks(from, tag)));
         }
@@ -190,12 +191,12 @@ impl Model {
         self.note_shortages(self.now);
     }
 
-    fn adopt(&mut self, plan: Plan, by_transfer: bool) {
+    fn adopt(&mut self, plan: Plan, transfer: Option<u64>) {
         let old = std::mem::replace(&mut self.plan, plan);
         if old != self.plan {
             let only = |a: &Plan, b: &Plan| a.0.iter().filter(|p| !b.0.contains(p)).cloned().collect::<Vec<_>>();
             self.tell(format!("  terms {:?} -> {:?}", only(&old, &self.plan), only(&self.plan, &old)));
-            self.former.push(Former { plan: old, replaced: self.now, by_transfer });
+            self.former.push(Former { plan: old, replaced: self.now, transfer });
         }
         let from = self.now - MEMORY;
         let in_plan = self.plan.0.iter().flat_map(|part| [part.start, part.end].map(|at| (part.tag, part.series, at)));
