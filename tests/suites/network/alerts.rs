@@ -43,7 +43,7 @@ fn nodes_that_are_off_raise_an_alert_until_they_are_back() {
 #[test]
 #[ignore = "long: CI simulates it as the story repeated-losses"]
 fn an_address_that_is_lost_repeatedly_raises_an_alert() {
-    let cluster = Cluster::two_alone();
+    let cluster = Cluster::two_strict();
     let standby = cluster.host(SECONDARY);
     for _ in 0..3 {
         let active = cluster.host(&cluster.active());

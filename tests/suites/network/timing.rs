@@ -48,12 +48,16 @@ fn doctor_suggests_a_slower_timing_which_outlasts_pauses_and_still_fails_over() 
         text(&advice(&cluster), "detail").contains("`licraft settings set failover-timing moderate`")
     });
 
-    let history = |cluster: &Cluster| cluster.json(&cluster.active(), &["ha", "history"]);
-    let before = history(&cluster);
+    // The history also lists a pause, but only a change of the active node begins a new term.
+    let term = |cluster: &Cluster| {
+        let history = cluster.json(&cluster.active(), &["ha", "history"]);
+        history.as_array().unwrap().last().unwrap()["term"].as_u64().unwrap()
+    };
+    let before = term(&cluster);
     set(&cluster, &nodes, "slow", "6s");
     assert_eq!(advice(&cluster)["detail"], "slow");
     (0..2).for_each(|_| pause(&cluster, false));
-    assert_eq!(history(&cluster), before);
+    assert_eq!(term(&cluster), before);
     // The kernel has taken the address from the frozen node.
     until("a product is served", || cluster.ready(VIP) == Some(200));
 
@@ -65,9 +69,9 @@ fn doctor_suggests_a_slower_timing_which_outlasts_pauses_and_still_fails_over() 
     cluster.start(&active);
     cluster.normal();
 
-    let before = history(&cluster);
+    let before = term(&cluster);
     set(&cluster, &nodes, "fast", "600ms");
-    assert_eq!(history(&cluster), before);
+    assert_eq!(term(&cluster), before);
     assert_eq!(cluster.ready(VIP), Some(200));
 }
 
