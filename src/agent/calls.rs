@@ -18,6 +18,9 @@ impl Core {
         if !local && self.record.urls.is_empty() {
             return Err(AgentError::Incomplete { what: crate::error::SERVER_URL });
         }
+        if matches!(call, Call::Register { .. } | Call::Request(_)) {
+            self.forget_future_time();
+        }
         match self.blocker(&call) {
             Some((job, _)) => {
                 // If the round fails, a later one still asks for them.
@@ -33,6 +36,14 @@ impl Core {
                 (Call::Request(licenses), Some(limit_ms)) => self.queue(licenses, limit_ms),
                 (call, _) => self.prepare(call),
             },
+        }
+    }
+
+    /// A server whose clock was far ahead has signed a time at which its right certificates have expired. A checkout
+    /// has no operator who could reset that time. Its estimate stays, so no license lasts longer until a server responds.
+    const fn forget_future_time(&mut self) {
+        if self.record.local.is_checkout && self.record.time.newest > self.now.wall.saturating_add(DAY) {
+            self.record.time.newest = 0;
         }
     }
 

@@ -102,4 +102,11 @@ impl AgentError {
     pub fn refused_as(&self, wanted: &str) -> bool {
         matches!(self, Self::Refused { code, .. } if code == wanted)
     }
+
+    /// Whether the server does not know the product by its ID and key, as after the server was set up anew.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_unknown_product(&self) -> bool {
+        matches!(self.code(), "instance-unknown" | "wrong-key")
+    }
 }

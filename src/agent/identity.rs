@@ -25,6 +25,8 @@ pub struct LocalIdentity {
     pub spare_urls: Vec<String>,
     /// The token of a job, if it does not come from the connection string.
     pub token: Option<String>,
+    /// The process is a checkout, or `licraft agent run`.
+    pub is_checkout: bool,
     /// The user is empty only because the list of settings had none.
     pub(crate) user_is_omitted: bool,
 }

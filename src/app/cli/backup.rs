@@ -10,6 +10,7 @@ use super::terminal::{Yes, ask_secret, is_interactive};
 use backup::{Backup, BackupError, check_passphrase};
 use clap::Subcommand;
 use ha::failover::drill::WARNING;
+use license::{Millis, NewAlert};
 use proto::admin::{
     BackupLag, BackupManifest, ClusterClient, RestoreBackupRequest, RestoreOptions, SaveBackupReply, SaveBackupRequest,
     restore_backup_reply, restore_backup_request, save_backup_reply,
@@ -248,6 +249,7 @@ fn verify(args: &VerifyArgs, context: &Context) -> Result<ExitCode, CliError> {
         return Ok(ExitCode::SUCCESS);
     }
     put(&format!("{} is valid. It contains {}.\n", file.display(), summary(&manifest)));
+    warn_of_future_time(&manifest);
     put(said_of_version(&manifest));
     put(&said_of_lag(&manifest));
     Ok(ExitCode::SUCCESS)
@@ -285,6 +287,7 @@ async fn restore(args: RestoreArgs, context: &Context) -> Result<ExitCode, CliEr
         return Ok(ExitCode::SUCCESS);
     }
     put(&format!("This node is now a stand-alone server. Its data: {}.\n", summary(&manifest)));
+    warn_of_future_time(&manifest);
     put(said_of_version(&manifest));
     put(&said_of_lag(&manifest));
     put("Next:\n\
@@ -292,7 +295,9 @@ async fn restore(args: RestoreArgs, context: &Context) -> Result<ExitCode, CliEr
          2. To form a cluster, run `licraft ha invite`.\n   \
          Empty nodes with `[cluster]` in their configuration files join automatically.\n\
          3. Run `licraft sync now`. Central refuses this copy until the vendor runs the command in the error.\n   \
-         After that, central refuses the original.\n");
+         After that, central refuses the original.\n\
+         4. Revoke again the tokens, and delete again the users, that you have removed since the backup.\n\
+         Floating seats can be taken again after one lease, because their holders may still use them.\n");
     Ok(ExitCode::SUCCESS)
 }
 
@@ -328,6 +333,15 @@ fn summary(manifest: &BackupManifest) -> String {
         counted(manifest.in_use, "license", "licenses") + " in use",
         counted(manifest.users, "user", "users"),
     )
+}
+
+fn warn_of_future_time(manifest: &BackupManifest) {
+    if NewAlert::standstill(Millis(manifest.as_of_ms), machine::now()).is_some() {
+        errln!(
+            "Warning: the time in this backup is ahead of this machine's clock, so the time of a server with this data \
+             stands still. If the clock is right, use a backup from before the server's clock was wrong."
+        );
+    }
 }
 
 fn said_of_version(manifest: &BackupManifest) -> &'static str {

@@ -30,7 +30,7 @@ const LICENSES: &[&str] = &["license", "tag", "virtualAccount", "purchased", "in
   licraft connect --offline licraft+invite://central.example.com:9444/DATA
 
 It adds the vendor, registers the account and synchronizes it. After a failure, run it again.
-After a success, it prints the same connection string again.")]
+After a success, it prints the same connection string again, or a new one if you have revoked it.")]
 pub struct Args {
     /// The invitation from your vendor; `-` reads it from standard input. Default: prompt on the terminal.
     #[arg(env = "LICRAFT_INVITATION", hide_env_values = true)]

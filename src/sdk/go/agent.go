@@ -112,7 +112,8 @@ type Agent struct {
 	proxy      proxyChoice
 	allSkipped error         // Why the environment has none for this product, or nil.
 	calling    chan struct{} // Held for a whole call that makes a request.
-	enforces   bool          // Every license ends after its term and its grace period, whatever its policy.
+	isCheckout bool
+	enforces   bool // Every license ends after its term and its grace period, whatever its policy.
 
 	mu        sync.Mutex // Guards the rest. It is released while a call waits for the network.
 	closed    bool
@@ -191,6 +192,7 @@ func newAgent(config Config, isCheckout bool) (*Agent, error) {
 		config.ProductType = config.PID
 	}
 	a := &Agent{config: config, calling: make(chan struct{}, 1), seatFiles: seatFilesOfEnvironment()}
+	a.isCheckout = isCheckout
 	a.enforces = isCheckout && !config.NoEnforce
 	if err := a.findNames(isCheckout); err != nil {
 		return nil, err

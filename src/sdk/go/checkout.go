@@ -195,9 +195,10 @@ func (s *Seat) acquire(ctx context.Context, limit, serverWait time.Duration) err
 	defer stopWatching()
 	begun := time.Now()
 	left := func() time.Duration { return limit - time.Since(begun) }
+	isUnknown := false
 	for pause := second; ; pause = least(2*pause, 10*second) {
 		wasRegistered := s.Status().Instance != ""
-		err := s.register(ctx)
+		err := s.register(ctx, isUnknown)
 		if request := s.licenses.union(s.borrowed()); err == nil && limit > 0 {
 			err = a.wait(ctx, left(), request, s.isHopeless)
 		} else if err == nil {
@@ -212,6 +213,9 @@ func (s *Seat) acquire(ctx context.Context, limit, serverWait time.Duration) err
 			return s.verdict()
 		case wasRemoved:
 			continue
+		case isUnknownProduct(err) && a.tokenOrDefault("") != "" && !isUnknown:
+			isUnknown = true
+			continue
 		case !isTemporary || limit <= 0 || left() <= 0:
 			return err
 		}
@@ -221,9 +225,16 @@ func (s *Seat) acquire(ctx context.Context, limit, serverWait time.Duration) err
 	}
 }
 
-func (s *Seat) register(ctx context.Context) error {
+// isUnknownProduct tells whether the server does not know the product by its ID and key, as after it was set up anew.
+func isUnknownProduct(err error) bool {
+	code := details(err).Code
+	return code == "instance-unknown" || code == "wrong-key"
+}
+
+// register does nothing for a registered product, unless the server does not know that registration.
+func (s *Seat) register(ctx context.Context, isUnknown bool) error {
 	a := s.agent
-	if s.Status().Instance != "" || s.Held() {
+	if !isUnknown && (s.Status().Instance != "" || s.Held()) {
 		return nil
 	}
 	token := a.tokenOrDefault("")
@@ -236,7 +247,7 @@ func (s *Seat) register(ctx context.Context) error {
 	if a.config.Ephemeral {
 		return a.prepareRegistration(ctx, token)
 	}
-	return a.submit(ctx, &request{Type: "register", Token: token}, func() bool { return a.state.Instance != "" })
+	return a.submit(ctx, &request{Type: "register", Token: token}, func() bool { return a.state.Instance != "" && !isUnknown })
 }
 
 // denial tells why a license is missing, or is nil. A permanent cause comes first.

@@ -80,6 +80,14 @@ func (a *Agent) setTime(now int64) {
 	}
 }
 
+// forgetFutureTime lets a checkout accept the right certificates of a server whose clock was far ahead. A checkout has
+// no operator who could call ResetTime. The offset stays, so no license lasts longer until a server responds.
+func (a *Agent) forgetFutureTime() {
+	if a.isCheckout && a.state.Newest > a.state.Wall+day {
+		a.state.Newest = 0
+	}
+}
+
 // ResetTime is for the operator, after the clock of the server was far ahead. The agent forgets the
 // newest time and the offset. Licenses with an end need a new answer, because this could make them longer.
 func (a *Agent) ResetTime(ctx context.Context) error {

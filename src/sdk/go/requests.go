@@ -158,6 +158,7 @@ func (a *Agent) repeats(licenses counts) bool {
 }
 
 func (a *Agent) carryOut(ctx context.Context, r *request) error {
+	a.forgetFutureTime()
 	err := a.send(ctx, r)
 	a.plan(a.tasks[0], err != nil && a.state.pending() != nil)
 	if err == nil && !a.renews {

@@ -88,6 +88,7 @@ impl Checkout {
         let borrow_days = borrowing::days_from_environment()?;
         let folder = folder.filter(|folder| !folder.as_os_str().is_empty());
         choose_connection(&mut setup, folder)?;
+        setup.local.is_checkout = true;
         setup.enforce.get_or_insert(true);
         setup.send_login_name.get_or_insert(true);
         setup.send_host_name.get_or_insert(true);
@@ -340,16 +341,21 @@ impl Holder {
         let begun = Instant::now();
         let left = || wait.saturating_sub(begun.elapsed());
         let mut retry = Retry::new(1_000, 10_000);
+        let mut is_unknown = false;
         while !self.needs_no_server() {
             let was_registered = self.client.status().instance.is_some();
             let waits = !wait.is_zero();
-            let Err(error) = self.register(waits).and_then(|()| self.take(waits.then(left))) else { break };
+            let Err(error) = self.register(waits, is_unknown).and_then(|()| self.take(waits.then(left))) else { break };
             let was_removed = was_registered && self.client.status().instance.is_none() && self.has_token;
             let is_temporary = error.is_temporary() || self.is_job && error.refused_as("token-exhausted");
             if self.is_held() && error.is_temporary() {
                 break;
             }
             if was_removed {
+                continue;
+            }
+            if error.is_unknown_product() && self.has_token && !is_unknown {
+                is_unknown = true;
                 continue;
             }
             if !is_temporary || left().is_zero() {
@@ -360,8 +366,9 @@ impl Holder {
         self.verdict()
     }
 
-    fn register(&self, waits: bool) -> Result<(), AgentError> {
-        if self.client.status().instance.is_some() || self.is_held() {
+    /// With `is_unknown`, the stored registration is one that the server does not know.
+    fn register(&self, waits: bool, is_unknown: bool) -> Result<(), AgentError> {
+        if !is_unknown && (self.client.status().instance.is_some() || self.is_held()) {
             return Ok(());
         }
         if !self.has_token {

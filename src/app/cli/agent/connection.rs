@@ -158,6 +158,7 @@ pub(super) fn setup(connection: &Connection, product: Option<Product>) -> Result
     setup.enforce = Some(connection.enforces);
     setup.send_login_name = connection.privacy.map(|privacy| !privacy.hides_user);
     setup.send_host_name = connection.privacy.map(|privacy| !privacy.hides_host);
+    setup.local.is_checkout = connection.privacy.is_some();
     setup.local.keeps_label = !connection.reads_label_variable;
     setup.local.host_is_default = connection.host_is_default;
     setup.local.sn_is_default = connection.sn_is_default;

@@ -63,6 +63,9 @@ pub(super) struct Args {
     release_on_exit: bool,
     #[arg(skip)]
     first_use: Option<FirstUse>,
+    /// For a registered product that the server no longer knows.
+    #[arg(skip)]
+    spare_token: Option<String>,
     /// The program and its arguments.
     #[arg(last = true, requires = "licenses")]
     pub command: Vec<OsString>,
@@ -101,6 +104,7 @@ pub(super) fn run(mut args: Args) -> Result<ExitCode, CliError> {
     }
     if args.token.is_none() && args.heir()?.is_none() {
         args.first_use = FirstUse::find(&mut args.connection)?;
+        args.spare_token = args.connection.spare_token()?;
         args.connection.warn_of_other_server();
     }
     let links = match program::split().context("starting the processes of the job, which need /proc")? {
@@ -196,6 +200,7 @@ impl Args {
             Err(NoSeats::Taken(why) | NoSeats::Expired(why) | NoSeats::Outage(why)) => {
                 let advice = match self.wait {
                     _ if is_expired => "",
+                    None if is_outage => "; add --wait to keep trying",
                     None => "; add --wait to join the queue",
                     Some(_) => "; the --wait timeout expired",
                 };
@@ -260,6 +265,7 @@ impl Args {
         if !agent.client().may_be_registered() {
             return;
         }
+        let had_seats = agent.status().licenses.iter().any(|license| license.lease_seconds_left.is_some());
         let mut agent = agent.with_patience(patience);
         let request =
             async { if self.token.is_some() { agent.deregister().await } else { agent.return_seats().await } };
@@ -268,6 +274,9 @@ impl Args {
             Ok(Err(error)) => error.to_string(),
             Err(_) => "no license server answered in time".into(),
         };
-        say(format!("the seats could not be released, and become free when their lease expires: {why}"));
+        // Without seats, this would only repeat the error that follows.
+        if had_seats {
+            say(format!("the seats could not be released, and become free when their lease expires: {why}"));
+        }
     }
 }

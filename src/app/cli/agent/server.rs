@@ -101,19 +101,32 @@ impl Connection {
         Ok(token.or_else(|| self.chosen.as_ref().map(|chosen| chosen.token.clone())))
     }
 
-    /// The URLs of a registered product, and other ones from the environment. What cannot be read is left to the command
-    /// to report.
-    fn other_server(&self) -> Option<(Vec<String>, Vec<String>)> {
+    /// The connection string for products that the environment has for a registered product, and whether the product
+    /// ignores it. What cannot be read is left to the command to report.
+    fn offered_string(&self) -> Option<(ConnectionString, bool)> {
         let is_named_by_option = self.connection_string.is_some() || !self.url.is_empty();
         if is_named_by_option || self.to_file.is_some() {
             return None;
         }
         let folder = directory::resolve(&self.dir);
-        let stored = registered_urls(&folder).ok()??;
         let vendor = vendor_mark(root_pin(&self.root).ok()?.as_ref(), Some(&folder)).ok()?;
-        let offered = Connections::read(vendor).own().ok()??;
-        let is_other = !offered.ephemeral && !stored.is_empty() && ignores(&folder, offered.clone()).ok()?;
-        is_other.then_some((stored, offered.urls))
+        let offered = Connections::read(vendor).own().ok()?.filter(|offered| !offered.ephemeral)?;
+        let is_ignored = ignores(&folder, offered.clone()).ok()?;
+        Some((offered, is_ignored))
+    }
+
+    /// The token with which a registered product can register again.
+    pub(super) fn spare_token(&mut self) -> Result<Option<String>, CliError> {
+        let given = self.given_string()?.filter(|given| !given.ephemeral);
+        let offered = || self.offered_string().filter(|(_, is_ignored)| !is_ignored).map(|(offered, _)| offered);
+        Ok(given.or_else(offered).map(|string| string.token))
+    }
+
+    /// The URLs of a registered product, and those of a connection string in the environment that it ignores.
+    fn other_server(&self) -> Option<(Vec<String>, Vec<String>)> {
+        let stored = registered_urls(&directory::resolve(&self.dir)).ok()?.filter(|urls| !urls.is_empty())?;
+        let (offered, is_ignored) = self.offered_string()?;
+        is_ignored.then_some((stored, offered.urls))
     }
 
     /// Whether the command names no product, and the environment has strings only for other vendors than that of the
@@ -138,8 +151,9 @@ impl Connection {
         }
         let Some((stored, offered)) = self.other_server() else { return };
         errln!(
-            "Warning: this product is registered with {}, and does not use {} from the environment, unless that is the \
-             same server. To move it, pass the new connection string once with --connection.",
+            "Warning: this product is registered with {}. It does not trust the connection string for {} in the \
+             environment, which names another CA. To move it, for example to a reinstalled server, run `licraft agent \
+             register`.",
             stored.join(", "),
             offered.join(", ")
         );

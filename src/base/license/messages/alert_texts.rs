@@ -180,8 +180,9 @@ impl AlertValues {
                     listed(hosts)
                 ),
                 format!(
-                    "Give the server such an address again, or give these products the connection string from `licraft \
-                     token list --reveal`. They stay registered. {}",
+                    "Give the server such an address again; an additional address must also be its `host-common-name`. \
+                     Or give these products the connection string from `licraft token list --reveal`. They stay \
+                     registered. {}",
                     examples(*count, instances)
                 ),
             ),
@@ -460,7 +461,8 @@ impl AlertValues {
 
     /// The only way to move the cluster's time backward.
     pub const SET_UP_AGAIN: &str = "set the server up again: stop the service, empty its data directory (/var/lib/licraft), \
-                                    start it, and run `licraft init` or restore an earlier backup";
+                                    start it, and restore a backup from before the wrong time, or run `licraft init` \
+                                    on a server that is not in use yet";
 
     /// What happens to an old connection string at the next key rotation.
     pub const OUTDATED_STRING_EFFECT: &str =

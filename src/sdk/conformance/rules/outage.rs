@@ -1,10 +1,10 @@
 //! What the user of a product sees while no server can be reached.
 
 use super::checkout::{connect_by_environment, with_directory};
-use super::rule;
+use super::{DAY, rule};
 use crate::network::DeadPort;
 use crate::run::{HOSTS, identity};
-use crate::server::{LEASE, TOKEN, leaf};
+use crate::server::{LEASE, Reply, TOKEN, leaf};
 use crate::{Rule, Run};
 use anyhow::{Result, ensure};
 use pki::ca::{Authority, Purpose};
@@ -15,6 +15,8 @@ pub(super) const RULES: &[Rule] = &[
     rule("outage.server-wait", server_wait, "`server_wait_ms` ends the wait for a server, but not that for a seat."),
     rule("outage.status", status, "The status promises no validity for a seat that the product does not hold."),
     rule("outage.portal", portal, "A foreign certificate is an outage if the product has reached its server before."),
+    rule("outage.reinstalled", reinstalled, "A checkout registers again at a server that was set up anew."),
+    rule("outage.future-time", future_time, "A checkout works again after the server's clock was far ahead."),
 ];
 
 /// What a busy machine may add to a time limit. It is far less than a round of attempts, or than a release.
@@ -105,4 +107,39 @@ fn portal(run: &mut Run) -> Result<()> {
     run.note("waiting does not help a CA that has never worked");
     run.set("ca", &format!("sha256:{}", "cd".repeat(32)));
     run.fails("request BASE=2", "untrusted")
+}
+
+/// Such a server has no key with which it could sign these errors.
+fn reinstalled(run: &mut Run) -> Result<()> {
+    connect_by_environment(run, TOKEN);
+    let checkout = format!("{} 0 SEAT=1", with_directory(run));
+    run.ok(&checkout)?;
+    for (status, code) in [(404, "instance-unknown"), (403, "wrong-key")] {
+        run.ok("checkin")?;
+        let sent = run.sends(&checkout, "authorize")?;
+        run.restored = true;
+        run.reply(sent, &Reply::problem(status, code));
+        run.ends("ok")?;
+        run.saw("register")?;
+        run.says("held", "true")?;
+    }
+    Ok(())
+}
+
+fn future_time(run: &mut Run) -> Result<()> {
+    connect_by_environment(run, TOKEN);
+    let checkout = format!("{} 0 SEAT=1", with_directory(run));
+    run.ok(&checkout)?;
+    run.ok("checkin")?;
+    run.ok(&checkout)?;
+    let now = machine::now();
+    let release = run.sends("checkin", "authorize")?;
+    run.serve_changed(release, |response| response["time"] = now.plus(200 * DAY).0.into())?;
+    run.ends("ok")?;
+    run.kill();
+
+    let usual = pki::ca::Leaf { not_after: now.plus(90 * DAY), ..leaf(Purpose::Server, &HOSTS, now) };
+    run.ports[0].tls.renew(&identity(&run.tls_ca, &usual)?, &[])?;
+    run.ok(&checkout)?;
+    run.says("held", "true")
 }

@@ -132,9 +132,11 @@ impl Args {
 
     async fn request(&self, mut agent: Agent, limit: Option<Duration>) -> Result<(), AgentError> {
         let begun = Instant::now();
+        let mut is_unknown = false;
         loop {
-            let was_registered = agent.status().instance.is_some();
-            let token = self.token.as_deref().or(self.first_use.as_ref().map(FirstUse::token));
+            let was_registered = agent.status().instance.is_some() && !is_unknown;
+            let own_token = self.token.as_deref().or(self.first_use.as_ref().map(FirstUse::token));
+            let token = own_token.or(self.spare_token.as_deref());
             if !was_registered && let Some(token) = token {
                 agent.client().plan_request(&self.wanted(agent.status()), limit.is_some());
                 agent.register(token).await?;
@@ -147,9 +149,10 @@ impl Args {
                 Some(limit) => agent.wait(self.wanted(status), limit.saturating_sub(begun.elapsed())).await,
                 None => agent.request(self.wanted(status)).await,
             };
-            // The server forgets a job that was inactive for a lease.
-            let is_forgotten = was_registered && self.token.is_some() && agent.status().instance.is_none();
-            if !is_forgotten {
+            // The server forgets a job that was inactive for a lease, and a reinstalled server knows no product.
+            is_unknown =
+                agent.status().instance.is_none() || result.as_ref().is_err_and(AgentError::is_unknown_product);
+            if !(is_unknown && was_registered && token.is_some()) {
                 return result;
             }
         }

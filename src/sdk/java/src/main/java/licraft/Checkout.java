@@ -15,6 +15,8 @@ import licraft.Status.Refusal;
 
 /** Licenses that are held until {@link #close}, from {@link Builder#checkout}. A daemon thread renews them. */
 public final class Checkout implements AutoCloseable {
+    /** The server does not know the product by its ID and key, as after it was set up anew. */
+    private static final Set<String> UNKNOWN_PRODUCT = Set.of("instance-unknown", "wrong-key");
     /** Others may wait for the seats, so a release outlasts a slow failover. */
     private static final long RELEASE_TIMEOUT = 10_000;
     /** The pause before a lost seat is requested again, after a wait for it has failed. */
@@ -272,14 +274,20 @@ public final class Checkout implements AutoCloseable {
 
     private void acquire(Duration limit) throws LicenseException, InterruptedException {
         long until = limit.isZero() || limit.isNegative() ? Claim.NO_WAIT : agent.deadline(limit);
+        boolean isUnknown = false;
         for (int failures = 0; !borrowing.needsNoServer(); failures++) {
             boolean wasRegistered = isRegistered();
             try {
-                if (!wasRegistered && !agent.holds(licenses)) agent.registerForCheckout();
+                forgetFutureTime();
+                if (isUnknown || !wasRegistered && !agent.holds(licenses)) agent.registerForCheckout();
                 take(until);
                 break;
             } catch (LicenseException e) {
                 boolean wasRemoved = wasRegistered && !isRegistered() && settings.token() != null;
+                if (!wasRemoved && !isUnknown && settings.token() != null && UNKNOWN_PRODUCT.contains(e.code())) {
+                    isUnknown = true;
+                    continue;
+                }
                 boolean isTemporary = e.isTemporary() || settings.ephemeral() && e.code().equals("token-exhausted");
                 boolean isHeldOffline = e.isTemporary() && agent.holds(licenses);
                 long left = until - store.boot();
@@ -293,6 +301,14 @@ public final class Checkout implements AutoCloseable {
             }
         }
         checkHeld();
+    }
+
+    /**
+     * Lets the checkout accept the right certificates of a server whose clock was far ahead. It has no operator who
+     * could reset that time. The offset stays, so no license lasts longer until a server responds.
+     */
+    private void forgetFutureTime() throws LicenseException {
+        if (!agent.readsOnly() && store.current().newest > store.wall() + State.DAY) agent.resetNewestTime();
     }
 
     private void take(long until) throws LicenseException, InterruptedException {
