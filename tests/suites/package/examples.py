@@ -58,7 +58,7 @@ def in_help(command, seen):
         for section in re.findall(r"^Examples:\n((?:  .*\n)+)", text, re.MULTILINE):
             yield from commands(section.splitlines())
     yield from in_blocks(long)
-    for section in re.findall(r"^(?:Commands|Advanced):\n((?:  .*\n)+)", short, re.MULTILINE):
+    for section in re.findall(r"^(?:Get started|.*[Cc]ommands|Advanced):\n((?:  .*\n)+)", short, re.MULTILINE):
         # Either a task and its commands, or a command and its description.
         is_by_task = section[2].isupper()
         names = r"(?:  |, )([a-z][a-z-]*)" if is_by_task else r"^  ([a-z][a-z-]*)"
