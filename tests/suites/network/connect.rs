@@ -252,3 +252,21 @@ fn a_product_works_again_after_a_wrong_clock_and_after_a_reinstall() {
     works(&mut site, &connection);
     assert_eq!(site.json(PRIMARY, "licraft license list")[0]["inUse"], 1);
 }
+
+#[test]
+fn an_air_gapped_server_takes_no_response_with_another_root_than_the_invitation() {
+    let mut site = Site::new();
+    let (_, invitation) = site.start_vendor(CENTRAL, NAME);
+    site.start_node(PRIMARY);
+    site.run(PRIMARY, "licraft init");
+    let of_other_vendor = changed(&invitation, |it| it.root_hash = [7; 32]);
+    site.connect(PRIMARY, &format!("--offline {of_other_vendor}"));
+    std::fs::copy(site.home(PRIMARY).join("request.json"), site.home(CENTRAL).join("request.json")).unwrap();
+    site.run(CENTRAL, "licraft central respond request.json response.json");
+    std::fs::copy(site.home(CENTRAL).join("response.json"), site.home(PRIMARY).join("response.json")).unwrap();
+
+    let import = site.command(&site.lab.host(PRIMARY), "licraft sync import-response response.json").output().unwrap();
+    assert_eq!(import.status.code(), Some(1), "{import:?}");
+    assert_eq!(site.json(PRIMARY, "licraft license list"), serde_json::json!([]));
+    assert_eq!(text(&site.json(PRIMARY, "licraft vendor list")[0], "fingerprint"), ["07"; 32].join(":"));
+}
