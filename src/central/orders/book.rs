@@ -1,7 +1,7 @@
 //! The book of one virtual account. Only this file can change its orders.
 
 use crate::catalog::{Licenses, Rule};
-use crate::line::{Edit, OrderLine};
+use crate::line::{Cut, Edit, Extension, OrderLine};
 use crate::order::{OrderEvent, OrderRecord};
 use crate::subscription::{ItemState, StateRank};
 use license::Millis;
@@ -215,8 +215,22 @@ impl Book {
     /// For an edit that only follows from another one, which the history has. Returns it in words.
     pub(crate) fn edit_silently(&mut self, id: LineId, edit: Edit, now: Millis) -> String {
         let what = self.orders[id.order].lines[id.line].apply(edit, now);
+        if matches!(edit, Edit::Extend(Extension::Reinstate | Extension::Reopen)) {
+            self.yield_to_later_terms(id, now);
+        }
         debug_assert_eq!(self.check_item(id), Ok(()), "after {edit:?} of {id:?}");
         what
+    }
+
+    /// Another term may have been sold for the days that a cancellation had freed. These days stay cancelled.
+    fn yield_to_later_terms(&mut self, item: LineId, now: Millis) {
+        let terms = self.series(self.line(item)).filter(|(_, line)| !line.is_void());
+        let mut starts = Vec::from_iter(terms.map(|(id, line)| (line.start, id)));
+        starts.sort_by_key(|(start, _)| *start);
+        for pair in starts.windows(2) {
+            let [(_, id), (next_start, _)] = [pair[0], pair[1]];
+            self.orders[id.order].lines[id.line].apply(Edit::Cut(Cut::Cancel(next_start)), now);
+        }
     }
 }
 

@@ -181,7 +181,11 @@ fn every_way_to_sell_keeps_the_invariants_and_the_promises_of_the_manual() {
         setting("LICRAFT_ORDERS_SEEDS", if std::env::var_os("LICRAFT_TEST_ALL").is_some() { 5_000 } else { 200 });
     let mut seen = BTreeMap::new();
     (first..first + seeds).for_each(|seed| live(seed, &mut seen));
-    // Rare: two items have had one license, and a state that ends is repeated.
+    // Rare: a state that ends is repeated after two items have had one license.
     live(5_974, &mut seen);
+    // Rare: a cancellation is withdrawn after its days were sold again.
+    live(2_475, &mut seen);
+    // Rare: a state has the license to which an item is to change at its renewal.
+    live(2_917, &mut seen);
     assert!(seeds < 4 || ["change", "state"].iter().all(|what| seen[what] > seeds), "too little happened: {seen:?}");
 }

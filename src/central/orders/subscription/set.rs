@@ -145,7 +145,8 @@ impl Update<'_, '_> {
         let mut renewals = Vec::new();
         let mut items = VecDeque::from(self.items(first));
         while let Some(item) = items.pop_front() {
-            let listed = wanted.remove_entry(self.book.last_term(item).tag.as_str());
+            // A state has the same licenses from now on, so an item whose license is yet to change does not fit it.
+            let listed = self.only_license(item).and_then(|tag| wanted.remove_entry(tag));
             self.state(item).is_dropped = listed.is_none();
             self.warn_of_early_renewal(item, state, listed.map_or(0, |(_, quantity)| quantity));
             let Some((tag, quantity)) = listed else {
@@ -177,6 +178,13 @@ impl Update<'_, '_> {
             kept.into_iter().for_each(|item| self.end_item(item, None));
         }
         Ok(())
+    }
+
+    /// The license of the last term, unless an earlier term that is not over has another one.
+    fn only_license(&self, item: LineId) -> Option<&str> {
+        let last = self.book.last_term(item);
+        let mut remaining = self.book.series(last).filter(|(_, line)| !line.is_over(self.context.now));
+        remaining.all(|(_, line)| line.tag == last.tag).then_some(&last.tag)
     }
 
     fn end_now(&mut self, item: LineId) {
