@@ -155,8 +155,12 @@ fn call(group: &str, route: &Route, bodies: &mut SchemaGenerator) -> Value {
 fn responses(&Description { method, path, body, response, .. }: &Description, kind: Kind) -> Value {
     let is_document = matches!(body, Some(Body::Document));
     let calls_cluster = path.starts_with("/hosting") && body.is_some();
-    let refusals =
-        REFUSALS.into_iter().filter(|(status, _)| method != Method::Get || !["409", "413", "422"].contains(status));
+    let is_possible = |status: &str| match status {
+        "409" => method != Method::Get || path == "/hosting/ended",
+        "413" | "422" => method != Method::Get,
+        _ => true,
+    };
+    let refusals = REFUSALS.into_iter().filter(|(status, _)| is_possible(status));
     let mut all: Value = refusals
         .chain((kind == IfMatch).then_some(("412", "It has changed since it was read")))
         .chain(calls_cluster.then_some(("502", "The hosting cluster has failed; repeat the call")))
