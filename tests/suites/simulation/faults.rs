@@ -88,6 +88,10 @@ impl Fault {
             Self::StuckWorkers => toggle(Control::StallWorkers(host, true), Control::StallWorkers(host, false)).await,
             Self::NetworkOutage => impair(&all_routes(world, node), PARTITION, duration).await,
             Self::WrongVlan => {
+                // A node of a pair that continues alone takes the impostor for its router, and has no other observer.
+                if world.nodes.len() == 2 {
+                    world.gaps.lose_sight();
+                }
                 let routes = all_routes(world, node);
                 let impostor = toggle(Control::Impostor(host, true), Control::Impostor(host, false));
                 tokio::join!(biased; impair(&routes, PARTITION, duration), impostor);
