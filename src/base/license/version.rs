@@ -182,6 +182,11 @@ impl State {
         self.data_version() >= 11
     }
 
+    /// Whether all nodes count a term as renewed after its renewal was transferred to another virtual account.
+    pub(crate) fn has_transferred_renewals(&self) -> bool {
+        self.data_version() >= 11
+    }
+
     /// Whether all nodes let users take turns in the queue.
     pub(crate) fn has_turns(&self) -> bool {
         self.data_version() >= 11

@@ -118,6 +118,21 @@ fn a_transfer_takes_a_bridge_only_if_it_ends_before_the_renewal() {
 }
 
 #[test]
+fn additional_licenses_do_not_replace_a_renewal_that_was_transferred_away() {
+    for series in [[1, 1, 1], [1, 1, 2], [1, 2, 3]] {
+        for (returned, shares) in [(5, [8, 0]), (2, [5, 3])] {
+            let terms = [term(5, 0, 30, series[0]), term(5, 30, 60, series[1]), term(3, 40, 60, series[2])];
+            let mut server = Server::selling(seats(), &terms[..2]);
+            server.give_lab(5, None);
+            let back = Command::transfer(server.base(), [server.vas[1], server.vas[0]], returned, Some(day(30)));
+            assert_eq!(server.run(back), Outcome::Done);
+            server.terms(&terms);
+            assert_eq!([server.shares(29), server.shares(40)], [[0, 5], shares], "{series:?} {returned}");
+        }
+    }
+}
+
+#[test]
 fn the_renewal_or_refund_of_one_line_leaves_another_with_the_same_dates_alone() {
     let mut server = Server::selling(seats(), &[term(5, 0, 30, 1), term(5, 0, 30, 2)]);
     server.give_lab(5, None);

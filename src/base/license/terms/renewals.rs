@@ -50,7 +50,7 @@ pub(crate) fn place_renewals(
     let all = placed.chain(new.into_iter().map(|term| (None, term))).collect();
     let mut vacancies = Vec::new();
     for series in by_series(all) {
-        place_series(series, &mut places, &mut vacancies, bridge);
+        place_series(state, series, &mut places, &mut vacancies, bridge);
     }
     places.into_iter().map(normal).collect()
 }
@@ -69,7 +69,13 @@ fn by_series(mut all: Vec<Placed>) -> Vec<Vec<Placed>> {
 }
 
 /// Places one series. Its first terms fill `vacancies`, and it adds those that it leaves.
-fn place_series(series: Vec<Placed>, places: &mut [Vec<Term>], vacancies: &mut Vec<Vacancy>, bridge: Bridge) {
+fn place_series(
+    state: &State,
+    series: Vec<Placed>,
+    places: &mut [Vec<Term>],
+    vacancies: &mut Vec<Vacancy>,
+    bridge: Bridge,
+) {
     let spans: Vec<_> = series.iter().map(|(_, term)| (term.start, end(term))).collect();
     let paid_until = |before: Millis| spans.iter().filter(|(start, _)| *start < before).map(|(_, end)| *end).max();
     let (Some(&(first, _)), Some(last)) = (spans.first(), paid_until(NEVER)) else { return };
@@ -79,24 +85,37 @@ fn place_series(series: Vec<Placed>, places: &mut [Vec<Term>], vacancies: &mut V
     };
     vacancies.retain(|vacancy| vacancy.quantity > 0 && first <= vacancy.from.plus(RENEWAL_GAP));
     let (mut own, mut gaps) = (Vec::new(), Vec::new());
-    for (place, mut term) in series {
+    let (mut series, mut unmatched) = (series.into_iter().peekable(), 0);
+    while let Some((place, mut term)) = series.next() {
         let (start, before) = (term.start, paid_until(term.start));
-        let fills = |vacancy: &&mut Vacancy| {
+        let continues = |vacancy: &&mut Vacancy| {
             let is_in_time = match before {
                 None => needed_until <= vacancy.until,
                 // After a pause of the whole series, its length does not matter.
                 Some(paused) => vacancy.from == paused || start <= vacancy.from.plus(RENEWAL_GAP),
             };
-            vacancy.quantity > 0 && place.is_none_or(|n| n == vacancy.place) && vacancy.from <= start && is_in_time
+            vacancy.quantity > 0 && vacancy.from <= start && is_in_time
         };
         let open = if before.is_none() { &mut *vacancies } else { &mut own };
-        let mut filled: Vec<_> = open.iter_mut().filter(fills).collect();
-        filled.sort_by_key(|vacancy| (Reverse(vacancy.from), vacancy.place));
+        let mut continued: Vec<_> = open.iter_mut().filter(continues).collect();
+        continued.sort_by_key(|vacancy| (Reverse(vacancy.from), vacancy.place));
+        let gap = |vacancy: &Vacancy, quantity| before.map(|_| Vacancy { quantity, until: start, ..*vacancy });
         let mut parts = Vec::new();
-        for vacancy in filled {
+        for vacancy in continued.iter_mut().filter(|vacancy| place.is_none_or(|n| n == vacancy.place)) {
             let part = term.take(&mut vacancy.quantity);
-            gaps.extend(before.map(|_| Vacancy { quantity: part.quantity, until: start, ..*vacancy }));
+            gaps.extend(gap(vacancy, part.quantity));
             parts.push((vacancy.place, vacancy.until, part));
+        }
+        // A renewal that was transferred away leaves no vacancy. That shows after each place has taken its own part.
+        unmatched += if place.is_some() && state.has_transferred_renewals() { term.quantity } else { 0 };
+        if series.peek().is_none_or(|(place, next)| place.is_none() || next.start > start) {
+            for vacancy in continued.iter_mut().filter(|vacancy| vacancy.until == NEVER) {
+                let transferred = vacancy.quantity.min(unmatched);
+                vacancy.quantity -= transferred;
+                unmatched -= transferred;
+                gaps.extend(gap(vacancy, transferred));
+            }
+            unmatched = 0;
         }
         parts.push((place.unwrap_or(places.len().saturating_sub(1)), NEVER, term));
         for (place, until, part) in parts {
