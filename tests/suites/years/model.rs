@@ -50,7 +50,7 @@ pub struct Holder {
     pub overdue: bool,
     pub removed: bool,
     pub overridden: bool,
-    /// Since that answer, another product has taken the substitute that covered it.
+    /// Since that answer, another product has taken a substitute that covered it, or that was to cover it later.
     pub lost_substitute: bool,
 }
 
@@ -315,9 +315,10 @@ impl Model {
             id,
             Holder { uses, told, heard: now, ends, free_by, overdue: false, lost_substitute: false, ..old },
         );
-        if grew && tag == PRO && self.covers && self.lacks(place, BASE) > 0 {
+        if grew && tag == PRO && self.covers {
+            let covered_until = self.runs_out(place, BASE, |tag| self.sum(place, tag, used));
             let displaced = self.holders.values_mut().filter(|h| (h.place, h.tag) == (place, BASE));
-            displaced.for_each(|h| h.lost_substitute = true);
+            displaced.for_each(|h| h.lost_substitute |= covered_until == now || covered_until < h.told.paid_until);
         }
         self.count("granted by substitution", grew && self.sum(place, tag, used) > self.plan.at(place, tag, now));
         if shown.count > 0 && tag != OPEN {
