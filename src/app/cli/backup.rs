@@ -244,12 +244,12 @@ fn verify(args: &VerifyArgs, context: &Context) -> Result<ExitCode, CliError> {
         }
     })?;
     let manifest = calls::manifest_message(backup.manifest);
+    warn_of_future_time(&manifest);
     if context.format != Format::Table {
         print_one(context.format, &row(&manifest));
         return Ok(ExitCode::SUCCESS);
     }
     put(&format!("{} is valid. It contains {}.\n", file.display(), summary(&manifest)));
-    warn_of_future_time(&manifest);
     put(said_of_version(&manifest));
     put(&said_of_lag(&manifest));
     Ok(ExitCode::SUCCESS)
@@ -282,12 +282,12 @@ async fn restore(args: RestoreArgs, context: &Context) -> Result<ExitCode, CliEr
     .await?;
     let manifest =
         restored.ok_or_else(|| CliError::failed("the node stopped the transfer").hint("check the log of the node"))?;
+    warn_of_future_time(&manifest);
     if context.format != Format::Table {
         print_one(context.format, &row(&manifest));
         return Ok(ExitCode::SUCCESS);
     }
     put(&format!("This node is now a stand-alone server. Its data: {}.\n", summary(&manifest)));
-    warn_of_future_time(&manifest);
     put(said_of_version(&manifest));
     put(&said_of_lag(&manifest));
     put("Next:\n\

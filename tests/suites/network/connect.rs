@@ -229,8 +229,8 @@ fn a_product_works_again_after_a_wrong_clock_and_after_a_reinstall() {
     node = site.start_node_with(PRIMARY, "LICRAFT_TEST_CLOCK=clock");
     works(&mut site, &connection);
     site.run(PRIMARY, "licraft backup save future.backup --passphrase-file phrase");
-    for (file, is_ahead) in [("right", false), ("future", true)] {
-        let line = format!("licraft backup verify {file}.backup --passphrase-file phrase");
+    for (file, format, is_ahead) in [("right", "table", false), ("future", "table", true), ("future", "json", true)] {
+        let line = format!("licraft backup verify {file}.backup --passphrase-file phrase -o {format}");
         let verified = site.command(&site.lab.host(PRIMARY), &line).output().unwrap();
         assert_eq!(String::from_utf8_lossy(&verified.stderr).contains("stands still"), is_ahead, "{verified:?}");
     }
