@@ -184,6 +184,7 @@ fn a_wrong_clock_or_fingerprint_stops_it_before_the_invitation_is_used() {
     let doctor = site.command(&site.lab.host(PRIMARY), "licraft doctor").output().unwrap();
     assert!(!doctor.status.success() && String::from_utf8_lossy(&doctor.stdout).contains("stands still"), "{doctor:?}");
     testkit::wait::until("the alert", || site.run(PRIMARY, "licraft alert list").contains("stands still"));
+    assert!(site.run(PRIMARY, "licraft status").contains("stands still"));
 
     // The way out that the messages give.
     site.kill(node);

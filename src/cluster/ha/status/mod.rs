@@ -97,8 +97,8 @@ pub struct Facts {
     pub(crate) newest_change: Millis,
     /// The name of its former data, while it copies that of the others.
     pub(crate) set_aside: Option<String>,
-    /// The messages of the alerts about products that know too few addresses.
-    pub(crate) stranded_products: Vec<String>,
+    /// The messages of the alerts about products that a working cluster does not serve.
+    pub(crate) product_alerts: Vec<String>,
 }
 
 /// The status of the cluster for the operator.

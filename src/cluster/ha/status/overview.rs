@@ -7,7 +7,7 @@ use crate::member::LocalMember;
 use crate::observation::closed_ports;
 use crate::observation::facts::{look, node_info, whole_ms};
 use config::Config;
-use license::{AlertKind, Millis, State};
+use license::{AlertKind, AlertValues, Millis, State};
 use machine::Resources;
 use proto::admin::{NameCheck, NameState};
 use raft::{Leaving, Outcome, PeerStatus, REPORT_FRESH, Replica, ReplicaStatus};
@@ -114,9 +114,15 @@ fn in_mode(mode: Mode, config: &Config, state: &State) -> Facts {
         twin: None,
         newest_change: state.now(),
         set_aside: None,
-        stranded_products: state
+        product_alerts: state
             .alerts()
-            .filter(|alert| alert.key.kind == AlertKind::ProductsStranded)
+            .filter(|alert| {
+                alert.key.kind == AlertKind::ProductsStranded
+                    || matches!(
+                        state.alert_values(&alert.key),
+                        Some(AlertValues::TimeStandsStill { is_long: true, .. })
+                    )
+            })
             .map(|alert| alert.message.clone())
             .collect(),
     }

@@ -55,7 +55,7 @@ pub(super) fn facts() -> Facts {
         twin: None,
         newest_change: Millis(7_000),
         set_aside: None,
-        stranded_products: Vec::new(),
+        product_alerts: Vec::new(),
         conflict: None,
         stranded: None,
         halted: None,

@@ -24,8 +24,8 @@ pub(super) fn verdict(facts: &Facts, decision: &Decision<'_>) -> String {
     sentences.extend(decision.steps.iter().filter_map(|step| step.words.clone()));
     sentences.dedup();
     let is_served = matches!(decision.situation, Situation::Standalone | Situation::Degraded | Situation::Normal);
-    if is_served && !facts.stranded_products.is_empty() {
-        sentences.extend(facts.stranded_products.iter().cloned());
+    if is_served && !facts.product_alerts.is_empty() {
+        sentences.extend(facts.product_alerts.iter().cloned());
         sentences.push("`licraft alert list` says what to do.".to_owned());
     }
     sentences.join(" ")
