@@ -179,6 +179,13 @@ impl Model {
             } else if before != after {
                 self.directed.push((series, start));
             }
+            // "Their renewals move with them", even if a smaller renewal then leaves too few for the licenses that stay.
+            let starts = old.0.iter().filter(|part| part.series == series && part.start > start).map(|part| part.start);
+            for later in starts.filter(|_| before != after) {
+                if plan.spread(later, |part| part.series == series)[from] < after[from] {
+                    self.directed.push((series, later));
+                }
+            }
         }
         let related = || TAGS.into_iter().filter(|other| self.related(other, tag));
         let covered: Vec<_> = related().filter(|tag| self.room(from, tag, booked) >= 0).collect();
