@@ -85,7 +85,8 @@ fn place_series(
     };
     vacancies.retain(|vacancy| vacancy.quantity > 0 && first <= vacancy.from.plus(RENEWAL_GAP));
     let (mut own, mut gaps) = (Vec::new(), Vec::new());
-    let (mut series, mut unmatched) = (series.into_iter().peekable(), 0);
+    let mut series = series.into_iter().peekable();
+    let mut unmatched = 0;
     while let Some((place, mut term)) = series.next() {
         let (start, before) = (term.start, paid_until(term.start));
         let continues = |vacancy: &&mut Vacancy| {
