@@ -53,7 +53,7 @@ pub fn requests() -> Vec<Requests> {
     let Outcome::Created(id) = server.run(server.state.command_with(vendor(None, ""), options)) else { panic!() };
     server.run(vendor(Some(VendorId(id)), "root"));
     server.run(Command::EndCluster { node_id: 90 });
-    vec![server.requests, machines(), upgrade(), turns()]
+    vec![server.requests, machines(), upgrade(), turns(), renewal(10, [5, 3]), renewal(11, [8, 0])]
 }
 
 /// Two products of one machine share a license per device. One borrows it, and turns it back into a lease.
@@ -158,5 +158,31 @@ fn upgrade() -> Requests {
         alerts.push(expired(&server));
     }
     assert_eq!(alerts[0], alerts[1] + 1);
+    server.requests
+}
+
+/// Lab gets a term and gives its renewal back. `shares` is what Default and Lab have after an increase by three.
+fn renewal(version: u64, shares: [u64; 2]) -> Requests {
+    let mut server = Server::after(pinned(9).pop().unwrap());
+    server.run(Command::UseDataVersion { version });
+    let Account { id: account, default_va, .. } = *server.state.accounts().next().unwrap();
+    let now = server.state.now();
+    let day = |n: u64| now.plus(n * Millis::DAY);
+    let term = |quantity, from, to| Term { start: day(from), end: Some(day(to)), series: 7, ..perpetual(quantity) };
+    let terms = [term(5, 0, 30), term(5, 30, 60), term(3, 40, 60)];
+    let sell = |server: &mut Server, terms: &[Term]| {
+        let Outcome::SyncBegun { seq } = server.run(Command::BeginSync { account }) else { panic!() };
+        server.run(complete(account, seq, vec![entitlement("YEARLY", terms.to_vec())]));
+    };
+    sell(&mut server, &terms[..2]);
+    let Outcome::Created(lab) = server.run(Command::CreateVirtualAccount { account, name: "Renewals".into() }) else {
+        panic!()
+    };
+    let lab = VirtualAccountId(lab);
+    let license = server.state.license_by_tag(account, "YEARLY").unwrap().id;
+    assert_eq!(server.run(Command::transfer(license, [default_va, lab], 5, None)), Outcome::Done);
+    assert_eq!(server.run(Command::transfer(license, [lab, default_va], 5, Some(day(30)))), Outcome::Done);
+    sell(&mut server, &terms);
+    assert_eq!([default_va, lab].map(|va| server.state.pool(va, license).unwrap().purchased_at(day(40))), shares);
     server.requests
 }
