@@ -87,6 +87,8 @@ fn deploy(run: &Run, site: &Site) -> Result<Cluster> {
     cluster.normal();
     if site.instances > 0 {
         let instances = if run.args.quick { site.instances / 100 } else { site.instances }.to_string();
+        let unlimited = cluster.json(PRIMARY, &["token", "create", "--account", "TEST-1", "--max-uses", "0"]);
+        cluster.token = text(&unlimited, "token");
         // One request for each instance, so that each holds a license.
         let options = ["--instances", &instances, "--requests", &instances, "--duration", "600", "--verify", "0"];
         succeeded("the registrations", cluster.simulate_with(&program, &options).wait_with_output()?);
