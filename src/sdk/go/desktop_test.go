@@ -63,3 +63,18 @@ func TestATimeLimitHoldsBehindARunningCall(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+// lateTimer is a context whose deadline has passed, and whose timer has not fired yet.
+type lateTimer struct{ context.Context }
+
+func (lateTimer) Deadline() (time.Time, bool) { return time.Now().Add(-time.Millisecond), true }
+
+func TestAConnectionAtTheDeadlineCountsAsCutShort(t *testing.T) {
+	ctx := lateTimer{context.Background()}
+	if _, _, err := dial(ctx, "127.0.0.1:1", silence); !errors.Is(err, errSilent) {
+		t.Errorf("the error is %q", err)
+	}
+	if !hasEnded(ctx) || hasEnded(context.Background()) {
+		t.Error("the deadline does not decide whether a context has ended")
+	}
+}

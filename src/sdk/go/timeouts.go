@@ -40,13 +40,19 @@ func plainly(err error) error {
 	case *os.SyscallError:
 		return cause.Err
 	}
-	switch err {
-	case os.ErrDeadlineExceeded:
+	switch {
+	case err == os.ErrDeadlineExceeded, errors.Is(err, context.DeadlineExceeded):
 		return errSilent
-	case io.EOF, io.ErrUnexpectedEOF:
+	case err == io.EOF, err == io.ErrUnexpectedEOF:
 		return errors.New("the connection was closed")
 	}
 	return err
+}
+
+// hasEnded also reads the deadline, because a socket can notice it before the timer of the context does.
+func hasEnded(ctx context.Context) bool {
+	deadline, isSet := ctx.Deadline()
+	return ctx.Err() != nil || isSet && !time.Now().Before(deadline)
 }
 
 // link is a TCP connection that limits each read until its first request, and measures the round trip.

@@ -327,7 +327,7 @@ func (a *Agent) round(caller context.Context, try func(context.Context) error) e
 			break
 		}
 		isOutOfTime := a.patienceLeft(ctx) == 0
-		a.noteFailure(err, errors.Is(err, errSilent) && (isOutOfTime || ctx.Err() != nil))
+		a.noteFailure(err, errors.Is(err, errSilent) && (isOutOfTime || hasEnded(ctx)))
 		// A busy server is the right one. After another error of the server, the next address may lead to the same node.
 		hasUntried := e.status != http.StatusTooManyRequests && a.nextURL()
 		isElsewhere := !again || e.Code == "" || e.Code == "standby" || e.Code == "unavailable"
