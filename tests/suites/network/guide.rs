@@ -37,6 +37,13 @@ impl Drop for Site {
             let _ = child.kill();
             let _ = child.wait();
         }
+        if std::thread::panicking() {
+            for name in [PRIMARY, SECONDARY, WITNESS, CENTRAL] {
+                let log = std::fs::read_to_string(self.home(name).join("log")).unwrap_or_default();
+                let tail: Vec<&str> = log.lines().rev().take(20).collect();
+                eprintln!("---- {name}, newest first\n{}", tail.join("\n"));
+            }
+        }
     }
 }
 
