@@ -188,8 +188,6 @@ fn a_wrong_clock_or_fingerprint_stops_it_before_the_invitation_is_used() {
 
     // The way out that the messages give.
     site.kill(node);
-    let data = site.home(PRIMARY).with_file_name("lib").join("licraft");
-    testkit::wait::until("the end of the node", || !testkit::wait::is_used(&data).unwrap());
     site.run(PRIMARY, "mv /var/lib/licraft /var/lib/licraft.old");
     site.start_node(PRIMARY);
     site.run(PRIMARY, "licraft init");
@@ -211,11 +209,6 @@ fn a_product_works_again_after_a_wrong_clock_and_after_a_reinstall() {
     let mut site = Site::new();
     let (_, invitation) = site.start_vendor(CENTRAL, NAME);
     let mut node = site.start_node(PRIMARY);
-    let stop = |site: &mut Site, node| {
-        site.kill(node);
-        let data = site.home(PRIMARY).with_file_name("lib").join("licraft");
-        testkit::wait::until("the end of the node", || !testkit::wait::is_used(&data).unwrap());
-    };
     let works = |site: &mut Site, connection: &str| {
         site.run(CLIENT, &format!("LICRAFT_CONNECTION={connection} licraft agent run --license BASE=1 -- true"));
     };
@@ -225,7 +218,7 @@ fn a_product_works_again_after_a_wrong_clock_and_after_a_reinstall() {
     std::fs::write(site.home(PRIMARY).join("phrase"), "a passphrase that is long enough").unwrap();
     site.run(PRIMARY, "licraft backup save right.backup --passphrase-file phrase");
 
-    stop(&mut site, node);
+    site.kill(node);
     std::fs::write(site.home(PRIMARY).join("clock"), (200 * 86_400_000_u64).to_string()).unwrap();
     node = site.start_node_with(PRIMARY, "LICRAFT_TEST_CLOCK=clock");
     works(&mut site, &connection);
@@ -236,13 +229,13 @@ fn a_product_works_again_after_a_wrong_clock_and_after_a_reinstall() {
         assert_eq!(String::from_utf8_lossy(&verified.stderr).contains("stands still"), is_ahead, "{verified:?}");
     }
 
-    stop(&mut site, node);
+    site.kill(node);
     site.run(PRIMARY, "mv /var/lib/licraft /var/lib/licraft.future");
     node = site.start_node(PRIMARY);
     site.run(PRIMARY, "licraft backup restore right.backup --passphrase-file phrase");
     works(&mut site, &connection);
 
-    stop(&mut site, node);
+    site.kill(node);
     site.run(PRIMARY, "mv /var/lib/licraft /var/lib/licraft.lost");
     site.start_node(PRIMARY);
     site.run(PRIMARY, "licraft init");

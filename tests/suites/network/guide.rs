@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 use std::process::{Child, Command};
-use testkit::cluster::{CENTRAL, CLIENT, PRIMARY, SECONDARY, VIP, WITNESS, until};
+use testkit::cluster::{CENTRAL, CLIENT, PRIMARY, SECONDARY, VIP, WITNESS, kill_with_node, until};
 use testkit::lab::{Host, Lab, PUBLIC, ip, succeeded};
 use testkit::program;
 
@@ -101,8 +101,7 @@ impl Site {
     }
 
     pub fn kill(&mut self, process: usize) {
-        self.running[process].kill().unwrap();
-        self.running[process].wait().unwrap();
+        kill_with_node(&mut self.running[process]);
     }
 
     /// The value of the last `LICRAFT_CONNECTION` that a command has printed.
@@ -239,13 +238,10 @@ fn each_procedure_for_a_disaster_restores_the_cluster_and_its_data() {
     ] {
         site.until_status(PRIMARY, "1 failure tolerated");
         for index in lost.clone() {
-            site.running[processes[index]].kill().unwrap();
+            site.kill(processes[index]);
         }
         for index in lost {
-            let files = site.dir.path().join(NODES[index]);
-            let socket = files.join("run/licraft/admin.sock");
-            until("the end of the node", || std::os::unix::net::UnixStream::connect(&socket).is_err());
-            std::fs::remove_dir_all(files.join("lib/licraft")).unwrap();
+            std::fs::remove_dir_all(site.dir.path().join(NODES[index]).join("lib/licraft")).unwrap();
             processes[index] = site.start_node(NODES[index]);
         }
         until("the loss of the virtual IP", || shown.contains("offline") || !site.lab.host(PRIMARY).has("10.77.0.12"));

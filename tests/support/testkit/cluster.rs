@@ -76,6 +76,15 @@ impl Site for Cluster {
     }
 }
 
+/// Kills a process. The node of a supervisor ends a moment later, and holds its socket and ports until then, so this
+/// waits for both.
+pub fn kill_with_node(child: &mut Child) {
+    let node = node_process(child.id());
+    child.kill().unwrap();
+    child.wait().unwrap();
+    until("the end of the node's process", || node.is_none_or(has_ended));
+}
+
 impl Drop for Cluster {
     fn drop(&mut self) {
         for (_, child) in &mut self.processes {
@@ -317,11 +326,7 @@ impl Cluster {
 
     /// `kill -9` of a node and its supervisor, so that no process can inform the others.
     pub fn kill(&mut self, name: &str) {
-        let mut child = self.take(name);
-        let node = node_process(child.id());
-        child.kill().unwrap();
-        child.wait().unwrap();
-        until("the end of the node's process", || node.is_none_or(has_ended));
+        kill_with_node(&mut self.take(name));
     }
 
     /// `kill -9` of only the node's process. Returns the exit code of its supervisor, which ends with it.

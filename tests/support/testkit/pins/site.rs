@@ -2,6 +2,7 @@
 //! and opened again at the time when it stopped, so its certificates, terms and leases never end.
 
 use crate::clock::ShiftedClock;
+use crate::cluster::kill_with_node;
 use crate::wait::{PATIENCE, gone, poll};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
@@ -161,7 +162,7 @@ impl Site {
                             kill_process(Pid::from_raw(pid.parse().unwrap()).unwrap(), signal).unwrap();
                         }
                     }
-                    child.kill().and_then(|()| child.wait()).unwrap();
+                    kill_with_node(&mut child);
                 }
                 ["write", file, ..] => {
                     fs::write(self.path(file), line.splitn(3, ' ').last().unwrap().replace("\\n", "\n")).unwrap();
