@@ -1,4 +1,4 @@
-//! What the agents of each release have promised: their public names, and the folders that they have written. The names of
+//! What the agents have promised: the last release's public names, and the folders of each release. The names of
 //! C and Rust need no other tools, so they are in the suite `compatibility`.
 
 use super::{C, DOTNET, Driver, GO, JAVA, PYTHON, RUST, need_sdks, sh};
@@ -15,7 +15,7 @@ const SHOWN: &str = "shown-agents.txt";
 
 /// The agents that a release has.
 fn agents_of(release: &Release) -> Vec<(&'static str, &'static str)> {
-    AGENTS.into_iter().filter(|(name, _)| release.has(&format!("sdk-{name}.txt"))).collect()
+    AGENTS.into_iter().filter(|(name, _)| release.has(&format!("{name} agent"))).collect()
 }
 
 fn lines(text: &str) -> Facts {

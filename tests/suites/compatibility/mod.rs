@@ -1,4 +1,4 @@
-//! What was released keeps working: its interfaces, and the data that its real program has written. `testkit::pins` says
+//! What was released keeps working: the last release's interfaces, and the data that each release has written. `testkit::pins` says
 //! how a release is pinned. What needs Go, Java or Python is in `agents/pins.rs`.
 
 mod answers;

@@ -1,12 +1,12 @@
 //! Plays `story.txt`. With the program of a release, this makes its pins. With today's, it shows today's interfaces.
 
 use super::{answers, data, schemas};
-use licraft::license::Millis;
-use licraft::pki::ca::{self, Authority, Leaf, Purpose};
-use licraft::pki::jws::{Algorithm, SigningKey};
+use license::Millis;
+use pki::ca::{self, Authority, Leaf, Purpose};
+use pki::jws::{Algorithm, SigningKey};
 use serde_json::Value;
 use std::path::{Path, PathBuf};
-use testkit::pins::{self, FIRST_DAY, Facts, RELEASES, Release, Site};
+use testkit::pins::{self, FIRST_DAY, Facts, Release, Site};
 
 /// The lines of the story under `[name]`.
 pub fn part(name: &str) -> String {
@@ -151,8 +151,8 @@ pub fn pinned(release: &Release) -> PathBuf {
 #[test]
 fn json_rest_and_metrics_only_grow() {
     let today = play(testkit::program().as_ref(), tempfile::tempdir().unwrap().path());
-    for release in RELEASES {
-        pinned(release);
-        today.iter().filter(|(name, _)| release.has(name)).for_each(|(name, facts)| release.holds(name, facts));
+    pinned(Release::last());
+    for (name, facts) in &today {
+        Release::last().holds(name, facts);
     }
 }

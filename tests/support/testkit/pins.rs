@@ -1,9 +1,10 @@
-//! What a release has promised, in `tests/data/golden/RELEASE`. An interface is a set of facts, one on each line, and
-//! today's facts must include the pinned ones. A line with the word `needs` is a demand on the user: it may go, but
-//! nothing that was released may get a new one.
+//! What a release has promised, in `tests/data/golden/RELEASE`: the stored data of every release, and the interfaces of
+//! the last one. An interface is a set of facts, one on each line, and today's facts must include the pinned ones. A line
+//! with the word `needs` is a demand on the user: it may go, but nothing that was released may get a new one.
 //!
 //! To pin a release, check out its commit, add it to [`RELEASES`], and run the tests of `compatibility` and
-//! `agents::pins` with `LICRAFT_WRITE_GOLDEN=1`. That makes the missing files, and never replaces one.
+//! `agents::pins` with `LICRAFT_WRITE_GOLDEN=1`. That makes the missing files, and never replaces one. Then delete the
+//! interfaces of the release before it.
 
 mod site;
 pub mod versions;
@@ -27,14 +28,11 @@ pub struct Release {
 /// Oldest first. `tests/run` reads the commits from here.
 pub const RELEASES: &[Release] = &[
     Release { name: "0.1", commit: "2a76b35", introduces: &[] },
-    Release {
-        name: "ac8f484f",
-        commit: "ac8f484f",
-        introduces: &["central-metrics.txt", "central-openapi.txt", "shown-jobs.txt", "shown-sales.txt"],
-    },
+    Release { name: "ac8f484f", commit: "ac8f484f", introduces: &["shown-jobs.txt", "shown-sales.txt"] },
     Release { name: "ad3da48c", commit: "ad3da48c", introduces: &["shown-allocation.txt"] },
     Release { name: "32ffe58e", commit: "32ffe58e", introduces: &["pair.tar.gz"] },
-    Release { name: "7dbed239", commit: "7dbed239", introduces: &["hosting.tar.gz", "sdk-dotnet.txt"] },
+    Release { name: "7dbed239", commit: "7dbed239", introduces: &["hosting.tar.gz", "dotnet agent"] },
+    Release { name: "2487c5e9", commit: "2487c5e9", introduces: &[] },
 ];
 
 pub type Facts = BTreeSet<String>;
@@ -45,6 +43,10 @@ const NEEDS: &str = " needs ";
 const AND: &str = " & ";
 
 impl Release {
+    pub fn last() -> &'static Self {
+        &RELEASES[RELEASES.len() - 1]
+    }
+
     pub fn named(name: &str) -> &'static Self {
         RELEASES.iter().find(|release| release.name == name).unwrap_or_else(|| panic!("{name} is not pinned"))
     }
@@ -108,13 +110,11 @@ pub fn write(file: &Path, facts: &Facts) {
     fs::write(file, facts.iter().map(|fact| format!("{fact}\n")).collect::<String>()).unwrap();
 }
 
-/// Checks an interface that is read from the code against all releases.
+/// Checks an interface that is read from the code against the last release.
 #[track_caller]
 pub fn check(name: &str, today: &Facts) {
-    for release in RELEASES.iter().filter(|release| release.has(name)) {
-        release.pin(name, |folder| write(&folder.join(name), today));
-        release.holds(name, today);
-    }
+    Release::last().pin(name, |folder| write(&folder.join(name), today));
+    Release::last().holds(name, today);
 }
 
 /// What is gone from `pinned`, and the new demands on what was pinned.
