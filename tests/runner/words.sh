@@ -30,8 +30,8 @@ select_tests() {
             *) filter+=" + (binary($program) & test(/^$word::/))" ;;
         esac
         targets+=(--test "$program")
-        # Cargo does not know that these tests run the simulator, and that it runs licraft.
-        [ "$program" != simulation ] || targets+=(--test local --example simulate)
+        # Cargo does not know that these tests run the simulator.
+        [ "$program" != simulation ] || targets+=(--example simulate --example preload)
     done
     [ -z "$needs_all" ] || targets=()
 }

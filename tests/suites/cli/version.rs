@@ -78,9 +78,10 @@ fn sources(dir: &Path) {
 }
 
 fn library_built(dir: &Path) -> SystemTime {
-    let files = std::fs::read_dir(dir.join("target/debug/deps")).unwrap().map(Result::unwrap);
-    let libraries = files.filter(|file| file.file_name().to_string_lossy().starts_with("libtiny-"));
-    libraries.map(|file| file.metadata().unwrap().modified().unwrap()).max().unwrap()
+    let messages = said(command(env!("CARGO"), dir).args(["build", "--lib", "--message-format=json"]));
+    let mut messages = messages.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
+    let library = messages.find(|message| message["target"]["name"] == "tiny").unwrap();
+    std::fs::metadata(library["filenames"][0].as_str().unwrap()).unwrap().modified().unwrap()
 }
 
 fn version() -> Value {
@@ -102,7 +103,7 @@ fn version_in_all_forms() {
     let (version, profile) = (env!("CARGO_PKG_VERSION"), folder.to_str().unwrap().replace("debug", "dev"));
     let (optimized, slow) =
         if env!("LICRAFT_BUILD_OPT_LEVEL") == "0" { (false, ", not optimized") } else { (true, "") };
-    let data = licraft::license::DATA_VERSION;
+    let data = license::DATA_VERSION;
     assert_eq!(
         shown,
         json!({

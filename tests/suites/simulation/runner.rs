@@ -85,6 +85,7 @@ fn compare_with_replay(options: &Options, seed: u64, schedule: u64, trace: &str)
 
 fn simulate(options: &Options, seed: u64) -> Result<(Outcome, String)> {
     let this = std::env::current_exe()?;
+    // Cargo documents that an example is in `target/PROFILE/examples`.
     let build = this.ancestors().nth(2).context("this program is not in a directory of Cargo")?;
     let binary = options.binary.clone().unwrap_or_else(|| build.join("licraft"));
     let binary =
@@ -92,7 +93,7 @@ fn simulate(options: &Options, seed: u64) -> Result<(Outcome, String)> {
     let directory = tempfile::tempdir()?;
     // Through links, the processes see the same paths in every checkout.
     std::os::unix::fs::symlink(binary, directory.path().join(BINARY))?;
-    std::os::unix::fs::symlink(build.join("deps/liblicraft_preload.so"), directory.path().join("preload.so"))?;
+    std::os::unix::fs::symlink(this.with_file_name("libpreload.so"), directory.path().join("preload.so"))?;
     std::os::unix::fs::symlink(&this, directory.path().join(agents::PROGRAM))?;
     for path in &options.story {
         std::fs::copy(path, directory.path().join(story::FILE))

@@ -1,14 +1,16 @@
-//! The seeds that CI runs. They need the `licraft` of the same build, so run them with `--workspace`.
+//! The seeds that CI runs. They need the examples `simulate` and `preload`, so run them with `--workspace`.
 
 #![allow(clippy::unwrap_used)]
 
+use std::path::Path;
 use std::process::Command;
 
 /// Returns the number of simulated seconds.
 fn simulate(arguments: &str) -> u64 {
     // Virtual time does not notice load, so the tests that run in real time come first.
     let mut command = Command::new("chrt");
-    let simulator = std::env::current_exe().unwrap().ancestors().nth(2).unwrap().join("examples/simulate");
+    let binary = Path::new(env!("CARGO_BIN_EXE_licraft"));
+    let simulator = binary.with_file_name("examples").join("simulate");
     command.args(["--idle", "0"]).arg(simulator).args(arguments.split(' '));
     let output = command.output().expect("chrt is needed, from util-linux");
     let report = String::from_utf8_lossy(&output.stdout);

@@ -4,20 +4,24 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::LazyLock;
 
-/// `target/PROFILE`. The running test or benchmark is in its folder `deps`.
-fn profile_folder() -> PathBuf {
-    std::env::current_exe().unwrap().ancestors().nth(2).unwrap().to_owned()
-}
-
-/// Cargo's folder `target`.
-pub fn target() -> PathBuf {
-    profile_folder().parent().unwrap().to_owned()
+/// Cargo's directory `target`.
+pub fn target() -> &'static Path {
+    static PATH: LazyLock<PathBuf> = LazyLock::new(|| {
+        let mut cargo = Command::new(env!("CARGO"));
+        let output = cargo.args(["metadata", "--no-deps", "--format-version=1"]).output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+        let metadata: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
+        metadata["target_directory"].as_str().unwrap().into()
+    });
+    &PATH
 }
 
 /// The path of the present `licraft`.
 pub fn program() -> &'static str {
-    static PATH: LazyLock<PathBuf> = LazyLock::new(|| profile_folder().join("licraft"));
-    PATH.to_str().unwrap()
+    static PATH: LazyLock<String> = LazyLock::new(|| {
+        std::env::var("CARGO_BIN_EXE_licraft").expect("Cargo and nextest set this variable for tests and benchmarks")
+    });
+    &PATH
 }
 
 /// The `licraft` of an older commit. The first call builds it from git, which takes minutes.

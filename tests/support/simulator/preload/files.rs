@@ -56,6 +56,7 @@ unsafe extern "C" fn stat(path: *const c_char, result: *mut c_void) -> c_int {
     real!(stat(redirect(path), result))
 }
 
+#[expect(invalid_runtime_symbol_definitions, reason = "lib.rs says why a variadic function has fixed arguments")]
 #[unsafe(no_mangle)]
 unsafe extern "C" fn open(path: *const c_char, flags: c_int, mode: mode_t) -> c_int {
     real!(open(redirect(path), flags, mode))
