@@ -20,7 +20,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 use tokio::net::TcpStream;
-use tokio_rustls::TlsAcceptor;
+use tokio_rustls::LazyConfigAcceptor;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tower::Service;
@@ -242,7 +242,9 @@ async fn connection(
         if start[0].is_ascii_uppercase() {
             return plain_http::answer(stream).await.map(|()| None);
         }
-        TlsAcceptor::from(tls.current()).accept(stream).await.map(|stream| Some(Box::new(stream)))
+        let start = LazyConfigAcceptor::new(Default::default(), stream).await?;
+        let config = tls.for_hello(&start.client_hello());
+        start.into_stream(config).await.map(|stream| Some(Box::new(stream)))
     });
     // Each phase has a box, or the task would keep room for the largest one while it is idle.
     let stream = tokio::time::timeout(limits.handshake, handshake)

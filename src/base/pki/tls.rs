@@ -2,6 +2,11 @@
 //! be replaced while they run.
 
 mod fallback;
+mod groups;
+mod server;
+
+pub use groups::provider;
+pub use server::{ServerTls, server_config};
 
 use super::ca::MAX_BRIDGES;
 use super::jws::{PublicKey, SigningKey};
@@ -131,7 +136,7 @@ fn configs(ca_der: &[u8], identity: &Identity, keys: &MemberKeys) -> Result<Conf
     let ca: Arc<[u8]> = ca_der.into();
     let nodes = Arc::new(Verifier::members(ca.clone(), keys.clone(), None));
     let (chain, key) = identity.parts();
-    let mut server = ServerConfig::builder_with_provider(provider())
+    let mut server = ServerConfig::builder_with_provider(groups::basic_provider().into())
         .with_protocol_versions(&[&rustls::version::TLS13])
         .map_err(tls)?
         .with_client_cert_verifier(nodes.clone())
@@ -358,71 +363,6 @@ impl ClientCertVerifier for Verifier {
     }
 }
 
-/// The server side of an HTTPS port. Its certificate can be replaced while it runs.
-#[derive(Clone, Debug)]
-pub struct ServerTls {
-    current: Arc<ArcSwap<ServerConfig>>,
-}
-
-impl ServerTls {
-    /// # Errors
-    /// When the identity cannot be used.
-    pub fn new(identity: &Identity, alpn: &[&[u8]]) -> Result<Self, PkiError> {
-        Ok(Self { current: Arc::new(ArcSwap::new(server_config(identity, alpn)?)) })
-    }
-
-    /// # Errors
-    /// When the new identity cannot be used. The old one then stays.
-    pub fn renew(&self, identity: &Identity, alpn: &[&[u8]]) -> Result<(), PkiError> {
-        self.current.store(server_config(identity, alpn)?);
-        Ok(())
-    }
-
-    /// As [`Self::renew`]. Clients that do not support the key of `identity` get `fallback`.
-    ///
-    /// # Errors
-    /// When an identity cannot be used. The old ones then stay.
-    pub fn renew_with_fallback(
-        &self,
-        identity: &Identity,
-        fallback: &Identity,
-        alpn: &[&[u8]],
-    ) -> Result<(), PkiError> {
-        let mut config = Arc::unwrap_or_clone(server_config(identity, alpn)?);
-        let fallback = server_config(fallback, alpn)?.cert_resolver.clone();
-        config.cert_resolver = Arc::new(fallback::Resolver::new(identity, fallback)?);
-        self.current.store(Arc::new(config));
-        Ok(())
-    }
-
-    #[must_use]
-    pub fn current(&self) -> Arc<ServerConfig> {
-        self.current.load_full()
-    }
-}
-
-/// TLS 1.2 and 1.3 without client certificates.
-///
-/// # Errors
-/// When the identity cannot be used.
-pub fn server_config(identity: &Identity, alpn: &[&[u8]]) -> Result<Arc<ServerConfig>, PkiError> {
-    let (chain, key) = identity.parts();
-    // A product connects for one request, so the key schedule costs more than the encryption. SHA-256 makes it cheaper.
-    let mut provider = Arc::unwrap_or_clone(provider());
-    provider.cipher_suites.sort_by_key(|suite| suite.suite() != rustls::CipherSuite::TLS13_AES_128_GCM_SHA256);
-    let mut config = ServerConfig::builder_with_provider(provider.into())
-        .with_safe_default_protocol_versions()
-        .map_err(tls)?
-        .with_no_client_auth()
-        .with_single_cert(chain, key)
-        .map_err(tls)?;
-    config.ignore_client_order = true;
-    // One is enough to resume. With none, a client that uses Nagle's algorithm would wait for a delayed ACK.
-    config.send_tls13_tickets = 1;
-    config.alpn_protocols = alpn.iter().map(|p| p.to_vec()).collect();
-    Ok(Arc::new(config))
-}
-
 /// A client that trusts only `trusted` (DER).
 ///
 /// # Errors
@@ -493,12 +433,6 @@ pub fn keys_of_node(cert_der: &[u8]) -> Result<Vec<[u8; 32]>, PkiError> {
 /// The message with which a node's key signs its successor.
 fn succession(next: &[u8; 32]) -> Vec<u8> {
     [b"licraft node key: ".as_slice(), next].concat()
-}
-
-/// The only cryptographic provider of the program.
-#[must_use]
-pub fn provider() -> Arc<rustls::crypto::CryptoProvider> {
-    Arc::new(rustls::crypto::aws_lc_rs::default_provider())
 }
 
 fn roots<'a>(ders: impl IntoIterator<Item = &'a [u8]>) -> Result<RootCertStore, PkiError> {

@@ -5,13 +5,17 @@ use crypto::certificate::{certificates_from_pem, parse, validity};
 use crypto::sha256;
 use rustls::client::WebPkiServerVerifier;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
+use rustls::crypto::CryptoProvider;
+use rustls::crypto::aws_lc_rs::{default_provider, kx_group};
 use rustls::{DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
 use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-pub(super) fn provider() -> Arc<rustls::crypto::CryptoProvider> {
-    Arc::new(rustls::crypto::aws_lc_rs::default_provider())
+/// The hello has a key share for the first group. A post-quantum share would not fit into one packet.
+pub(super) fn provider() -> Arc<CryptoProvider> {
+    let kx_groups = vec![kx_group::X25519, kx_group::SECP256R1, kx_group::SECP384R1, kx_group::X25519MLKEM768];
+    Arc::new(CryptoProvider { kx_groups, ..default_provider() })
 }
 
 /// Reads a list of fingerprints, separated by commas. Each is `sha256:` and 64 hexadecimal digits.

@@ -2,8 +2,8 @@
 
 use super::client::{Client, http_client, register};
 use super::server::{Node, Site};
-use licraft::net::Limits;
-use licraft::pki::jws::{Algorithm, SigningKey};
+use net::Limits;
+use pki::jws::{Algorithm, SigningKey};
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpSocket, TcpStream};
@@ -23,8 +23,8 @@ async fn closes(stream: &mut (impl AsyncReadExt + Unpin)) -> bool {
 
 /// A TLS connection for bytes that no correct client would send.
 async fn tls(node: &Node) -> TlsStream<TcpStream> {
-    let roots = licraft::pki::ca::certificates_from_pem(node.ca_pem.as_bytes()).unwrap();
-    let config = licraft::pki::tls::client_config(roots.iter().map(Vec::as_slice)).unwrap();
+    let roots = pki::ca::certificates_from_pem(node.ca_pem.as_bytes()).unwrap();
+    let config = pki::tls::client_config(roots.iter().map(Vec::as_slice)).unwrap();
     let connector = tokio_rustls::TlsConnector::from(std::sync::Arc::new(config));
     connector.connect("127.0.0.1".try_into().unwrap(), connect(node).await).await.unwrap()
 }
@@ -239,8 +239,8 @@ async fn http_2_is_spoken_where_it_is_offered() {
     let site = Site::new();
     let node = site.serve().await;
     node.tls.renew(&site.identity("127.0.0.1"), &[b"h2", b"http/1.1"]).unwrap();
-    let roots = licraft::pki::ca::certificates_from_pem(node.ca_pem.as_bytes()).unwrap();
-    let mut config = licraft::pki::tls::client_config(roots.iter().map(Vec::as_slice)).unwrap();
+    let roots = pki::ca::certificates_from_pem(node.ca_pem.as_bytes()).unwrap();
+    let mut config = pki::tls::client_config(roots.iter().map(Vec::as_slice)).unwrap();
     config.alpn_protocols = vec![b"h2".to_vec()];
     let client = reqwest::Client::builder().tls_backend_preconfigured(config).no_proxy().build().unwrap();
     let answer = client.get(format!("https://127.0.0.1:{}/healthz", node.port)).send().await.unwrap();
@@ -263,7 +263,36 @@ async fn a_shutdown_does_not_wait_for_idle_or_stuck_connections_longer_than_allo
     TcpStream::connect(("127.0.0.1", port)).await.unwrap_err();
 }
 
-/// `Cargo.toml` says why this holds only up to a certain version of rustls.
+/// The groups of each client are in its order of preference. It sends a key share for the first one.
+#[tokio::test]
+async fn each_client_gets_its_first_key_exchange_group_without_a_second_hello() {
+    use rustls::crypto::aws_lc_rs::kx_group::{SECP256R1, SECP384R1, X25519, X25519MLKEM768};
+    let site = Site::new();
+    let node = site.serve().await;
+    let mut roots = rustls::RootCertStore::empty();
+    for root in pki::ca::certificates_from_pem(node.ca_pem.as_bytes()).unwrap() {
+        roots.add(root.into()).unwrap();
+    }
+    for (client, kx_groups) in [
+        ("a released agent", vec![X25519, SECP256R1, SECP384R1, X25519MLKEM768]),
+        ("OpenSSL 3.0 or Java", vec![X25519, SECP256R1, SECP384R1]),
+        ("FIPS mode", vec![SECP256R1, SECP384R1]),
+        ("only P-384", vec![SECP384R1]),
+        ("a browser", vec![X25519MLKEM768, X25519, SECP256R1, SECP384R1]),
+    ] {
+        let first = kx_groups[0].name();
+        let provider = rustls::crypto::CryptoProvider { kx_groups, ..rustls::crypto::aws_lc_rs::default_provider() };
+        let config = rustls::ClientConfig::builder_with_provider(provider.into()).with_safe_default_protocol_versions();
+        let config = config.unwrap().with_root_certificates(roots.clone()).with_no_client_auth();
+        let connector = tokio_rustls::TlsConnector::from(std::sync::Arc::new(config));
+        let stream = connector.connect("127.0.0.1".try_into().unwrap(), connect(&node).await).await.unwrap();
+        let (_, tls) = stream.get_ref();
+        assert_eq!(tls.negotiated_key_exchange_group().unwrap().name(), first, "{client}");
+        assert_eq!(tls.handshake_kind(), Some(rustls::HandshakeKind::Full), "{client}");
+    }
+    node.stop().await;
+}
+
 #[test]
 fn a_tls_hello_fits_into_the_smallest_packet() {
     let config = pki::tls::probe_client().unwrap();
