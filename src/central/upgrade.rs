@@ -51,10 +51,10 @@ pub fn bring_up_to_date(service: &Service, meta: &[u8]) -> Result<Option<String>
     if format < 5 {
         convert_to_format_5(service)?;
     }
-    if format < 6 {
+    if format < 7 {
         // No record changes. The number keeps out versions that would drop what this one stores.
         let mut change = service.begin("upgrade")?;
-        change.meta.format = 6;
+        change.meta.format = 7;
         service.finish(change)?;
     }
     Ok(note)

@@ -12,7 +12,7 @@
 use crate::state::State;
 
 /// The newest version of the data that this program supports.
-pub const DATA_VERSION: u64 = if cfg!(feature = "next") { 12 } else { 11 };
+pub const DATA_VERSION: u64 = if cfg!(feature = "next") { 13 } else { 12 };
 
 impl State {
     /// The version of the data that all nodes support.

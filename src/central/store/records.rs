@@ -42,8 +42,8 @@ impl Meta {
     /// Format 1 had terms in the licenses instead of orders. Format 2 had no indexes, rules on order lines or
     /// billing tokens, and did not encrypt webhook secrets. Format 3 had no suspensions, scheduled renewals, external
     /// ids or moved sites. Format 4 had no hosting cluster, and kept no code of a first sale. Format 5 kept no
-    /// former host names, and could not reconnect an account without a code.
-    pub const FORMAT: u32 = 6;
+    /// former host names, and could not reconnect an account without a code. Format 6 has the same records as format 7.
+    pub const FORMAT: u32 = 7;
     pub const KEY: &str = "meta";
 }
 

@@ -12,6 +12,7 @@ mod types;
 mod version_10;
 mod version_10_restore;
 mod version_11;
+mod version_12;
 mod version_2;
 mod version_6;
 mod version_7;

@@ -4,11 +4,11 @@
 use super::golden::golden_of_version;
 use fixtures::rig::{Rig, authorize, catalog, complete, create_token, entitlement, lively, perpetual, register};
 use fixtures::steps::steps;
-use licraft::license::*;
-use licraft::store::{codec, state_digest};
+use license::*;
 use proptest::strategy::{Strategy, ValueTree};
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
 use std::fmt::Write;
+use store::{codec, state_digest};
 
 /// The requests of one server, with their times.
 pub type Requests = Vec<(Millis, Request)>;
@@ -177,7 +177,7 @@ fn version_5() -> Vec<Requests> {
         run(Command::Numbered { instance: products[device], number, digest: [0; 32], action, sender });
     }
     for number in 6..=600_u64 {
-        let dice = licraft::pki::sha256(&number.to_le_bytes()).map(u64::from);
+        let dice = pki::sha256(&number.to_le_bytes()).map(u64::from);
         let device = if number == 600 { 5 } else { dice[0] % 5 };
         let instance = products[device as usize];
         // The last request leaves a separate wait in the state.
@@ -215,7 +215,7 @@ fn results(servers: &[Requests]) -> String {
         let mut state = State::default();
         let outcomes: Vec<Outcome> =
             requests.iter().map(|(at, request)| state.apply(Stamp::at(*at), request, &mut Changes::new())).collect();
-        let outcomes = licraft::pki::sha256(&codec::encode(&outcomes).unwrap());
+        let outcomes = pki::sha256(&codec::encode(&outcomes).unwrap());
         writeln!(results, "{} {}", hex::encode(state_digest(&state).unwrap()), hex::encode(outcomes)).unwrap();
     }
     results
@@ -235,6 +235,7 @@ pub fn pinned(version: u64) -> Vec<Requests> {
         9 => super::version_9::requests,
         10 => super::version_10::requests,
         11 => super::version_11::requests,
+        12 => super::version_12::requests,
         _ => panic!("data format version {version} needs its own requests"),
     };
     codec::decode(&golden_of_version("commands", version, "bin", || codec::encode(&make()).unwrap())).unwrap()

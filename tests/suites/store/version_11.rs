@@ -1,5 +1,4 @@
-//! The pinned requests of data version 11: those of version 10, then the upgrade. While the version is open, add a request
-//! for each new effect here.
+//! The pinned requests of data version 11: those of version 10, then the upgrade.
 
 use super::results::{Requests, pinned};
 use super::version_6::Server;

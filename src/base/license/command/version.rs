@@ -19,7 +19,7 @@ impl Command {
     pub fn data_version(&self) -> u64 {
         match self {
             #[cfg(feature = "next")]
-            Self::NoteUser { .. } => 12,
+            Self::NoteUser { .. } => 13,
             Self::NoteUsedHosts { .. } | Self::NoteInterruption { .. } | Self::KeepAttestation { .. } => 11,
             Self::WithOptions { options, command } => {
                 options.first_request.iter().chain([command]).map(|command| command.data_version()).fold(11, u64::max)
