@@ -4,14 +4,14 @@
 //! The time includes the client's.
 
 use anyhow::Context;
-use licraft::central::Service;
-use licraft::central::admin::{AdminReply, AdminRequest, Caller, ShopReply, ShopRequest};
-use licraft::central::document::{Der, Digest};
-use licraft::central::import::{Import, Reading};
-use licraft::central::serve::{Running, start};
-use licraft::license::Millis;
-use licraft::machine::wall_clock;
-use licraft::pki::passwords::Passwords;
+use central::Service;
+use central::admin::{AdminReply, AdminRequest, Caller, ShopReply, ShopRequest};
+use central::import::{Import, Reading};
+use central::serve::{Running, start};
+use documents::{Der, Digest};
+use license::Millis;
+use machine::wall_clock;
+use pki::passwords::Passwords;
 use rustix::time::{ClockId, clock_gettime};
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -56,7 +56,7 @@ async fn central(dir: &Path, customers: usize) -> anyhow::Result<(Running, reqwe
     let reply = service
         .admin(&caller, ShopRequest::Import(Import { file, reading: Reading::default(), dry_run: false }).into())?;
     anyhow::ensure!(matches!(&reply, AdminReply::Shop(ShopReply::Import(report)) if report.imported), "{reply:?}");
-    let tls = licraft::pki::tls::client_config([service.keys().root()])?;
+    let tls = pki::tls::client_config([service.keys().root()])?;
     let client = reqwest::Client::builder()
         .tls_backend_preconfigured(tls)
         .no_proxy()

@@ -3,10 +3,10 @@
 //! The sizes take turns, and the best of five counts. The CPU time leaves out the disk's sync, which is the same for
 //! both and would flatter the ratio.
 
-use licraft::central::Service;
-use licraft::central::admin::{AdminReply, Caller, ShopReply, ShopRequest};
-use licraft::central::document::Der;
-use licraft::central::import::{Import, Reading};
+use central::Service;
+use central::admin::{AdminReply, Caller, ShopReply, ShopRequest};
+use central::import::{Import, Reading};
+use documents::Der;
 use rustix::time::{ClockId, clock_gettime};
 use std::time::{Duration, Instant};
 
@@ -38,7 +38,7 @@ const SHAPES: [(&str, Row); 12] = [
 /// Seconds on the clock and of the CPU: for the import, and then for its repeat.
 fn measure((name, row): (&str, Row), rows: usize) -> anyhow::Result<Vec<f64>> {
     let (dir, caller) = (tempfile::tempdir()?, Caller::operator("bench"));
-    let service = Service::create(&dir.path().join("central"), "Bench", None, &caller, licraft::machine::wall_clock())?;
+    let service = Service::create(&dir.path().join("central"), "Bench", None, &caller, machine::wall_clock())?;
     let file = [HEADER.to_owned()].into_iter().chain((0..rows).map(row)).collect::<Vec<_>>().join("\r\n");
     let (cpu, mut times) = (|| clock_gettime(ClockId::ProcessCPUTime), Vec::new());
     for known in [0, rows as u64] {

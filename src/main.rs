@@ -1,6 +1,6 @@
 //! Starts the command line.
 
-use licraft::calls::Build;
+use calls::Build;
 use std::process::ExitCode;
 
 /// This allocator is faster, because many threads make small allocations.

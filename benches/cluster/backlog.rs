@@ -5,7 +5,7 @@ use super::queue::{Jobs, joined, one};
 use super::system::System;
 use super::turns::Figure;
 use anyhow::{Result, ensure};
-use licraft::agent::{Call, Client};
+use client::{Call, Client};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::thread;
 use std::time::{Duration, Instant};

@@ -67,7 +67,7 @@ impl Cluster {
 
     /// The heartbeat interval of licraft, and the shortest election timeout that etcd accepts with it.
     fn timing_ms() -> (u128, u128) {
-        let heartbeat = licraft::raft::Timings::default().heartbeat_interval().as_millis();
+        let heartbeat = raft::Timings::default().heartbeat_interval().as_millis();
         (heartbeat, 5 * heartbeat)
     }
 

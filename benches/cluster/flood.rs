@@ -3,10 +3,10 @@
 
 use super::system::System;
 use anyhow::{Result, bail};
-use licraft::agent::message::REQUEST_TYP;
-use licraft::pki::ca::{certificates_from_pem, csr};
-use licraft::pki::jws::{Algorithm, Header, Jws, SigningKey};
-use licraft::pki::tls::client_config;
+use client::message::REQUEST_TYP;
+use pki::ca::{certificates_from_pem, csr};
+use pki::jws::{Algorithm, Header, Jws, SigningKey};
+use pki::tls::client_config;
 use serde_json::json;
 use std::net::Ipv4Addr;
 use std::time::{Duration, Instant};
@@ -72,7 +72,7 @@ impl Flood {
 /// One request of each kind.
 fn bodies() -> Result<Vec<Vec<u8>>> {
     let key = SigningKey::generate(Algorithm::EdDsa)?;
-    let time = licraft::machine::wall_clock()().0;
+    let time = machine::wall_clock()().0;
     let register = json!({
         "type": "register", "protocol": 1, "nonce": "0123456789abcdef", "time": time, "token": "there-is-no-such-token",
         "csr": base64::Engine::encode(&base64::engine::general_purpose::STANDARD, csr(&key, "x")?),

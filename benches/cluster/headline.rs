@@ -131,7 +131,7 @@ pub fn run(args: &[String]) -> Result<()> {
     let Args { parts, out, .. } = &run.args;
     let facts = facts(&run.args)?;
     fs::create_dir_all(out).with_context(|| format!("creating {}", out.display()))?;
-    licraft::net::raise_file_limit();
+    net::raise_file_limit();
 
     let began = Instant::now();
     let baseline = run.args.baseline.as_ref().map(|older| run.stopped_cluster(older, BASE + 200)).transpose()?;

@@ -108,7 +108,7 @@ pub fn memory(system: &System, runtime: &Runtime, quick: bool) -> Result<Vec<Fig
 }
 
 async fn connection_limit(metrics_url: &str) -> Result<usize> {
-    let tls = licraft::pki::tls::client_config([])?;
+    let tls = pki::tls::client_config([])?;
     let http = reqwest::Client::builder().tls_backend_preconfigured(tls).no_proxy().build()?;
     let metrics = http.get(metrics_url).send().await?.error_for_status()?.text().await?;
     match metrics.lines().find_map(|line| line.strip_prefix("licraft_product_connections_limit ")) {

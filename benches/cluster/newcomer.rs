@@ -3,7 +3,7 @@
 use super::proposer::{add, folder, register, spawn};
 use super::report::{Row, Runs};
 use anyhow::{Context, Result, bail};
-use licraft::raft::Replica;
+use raft::Replica;
 use std::io::{BufRead, BufReader, Write};
 use std::process::Stdio;
 use std::time::{Duration, Instant};

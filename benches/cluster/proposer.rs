@@ -3,21 +3,21 @@
 
 use super::report::{Row, Runs};
 use anyhow::{Context, Result, bail};
-use licraft::ha::pairing::{node_certificate, node_life};
-use licraft::license::BatchAuth;
-use licraft::license::*;
-use licraft::pki::ca::{Authority, csr};
-use licraft::pki::jws::{Algorithm, SigningKey};
-use licraft::pki::seal::Sealer;
-use licraft::pki::tls::{Identity, NodeTls};
-use licraft::raft::{Ledger, Replica, ReplicaOptions, StoreParts, Transport};
-use licraft::store::{Epoch, NodeInfo, Store, StoreOptions};
+use ha::identity::certificate::{node_certificate, node_life};
+use license::BatchAuth;
+use license::*;
+use pki::ca::{Authority, csr};
+use pki::jws::{Algorithm, SigningKey};
+use pki::seal::Sealer;
+use pki::tls::{Identity, NodeTls};
+use raft::{Ledger, Replica, ReplicaOptions, StoreParts, Transport};
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 use std::process::{Child, Command as Process, Stdio};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
+use store::{Epoch, NodeInfo, Store, StoreOptions};
 use zeroize::Zeroizing;
 
 const CLUSTER: &str = "bench";
@@ -36,7 +36,7 @@ struct Figure {
 }
 
 fn now() -> Millis {
-    licraft::machine::wall_clock()()
+    machine::wall_clock()()
 }
 
 fn info(id: u64) -> NodeInfo {
@@ -138,7 +138,7 @@ pub async fn register(ledger: &dyn Ledger, n: u64) -> Result<InstanceId> {
     let mut key_hash = [0; 32];
     key_hash[..8].copy_from_slice(&(n + 1).to_le_bytes());
     let certificate = IdCertificate {
-        serial: licraft::pki::random::bytes(),
+        serial: pki::random::bytes(),
         key_hash,
         not_before: Millis(now().0 - 5 * Millis::MINUTE),
         not_after: now().plus(365 * Millis::DAY),

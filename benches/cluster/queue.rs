@@ -5,7 +5,7 @@ use super::seats::row;
 use super::system::System;
 use super::usage::processor_seconds;
 use anyhow::{Context, Result, anyhow, ensure};
-use licraft::agent::{Call, Client, LicenseCount, Setup};
+use client::{Call, Client, LicenseCount, Setup};
 use serde_json::Value;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::thread::{self, ScopedJoinHandle};
@@ -25,7 +25,7 @@ pub struct Jobs {
 impl Jobs {
     /// Buys pools of floating seats, each a tag with its quantity, and creates the token.
     pub fn new(system: &mut System, pools: &[(&str, usize)], lease: u64) -> Result<Self> {
-        licraft::net::raise_file_limit();
+        net::raise_file_limit();
         for (tag, quantity) in pools {
             let what =
                 format!("entitle --license {tag} --name {tag} --quantity {quantity} --over-use refuse --lease {lease}");

@@ -15,7 +15,7 @@ const HOT_SEATS: u64 = 100;
 const HOLDERS: u64 = 8_000;
 
 pub fn measure(runs: usize, time: Duration, quick: bool) -> Result<Vec<Row>> {
-    licraft::net::raise_file_limit();
+    net::raise_file_limit();
     let mut system = System::build()?;
     for (tag, quantity) in [("HOT", HOT_SEATS), ("KEPT", 300_000), ("NEW", 300_000)] {
         let what = format!("entitle --license {tag} --name {tag} --quantity {quantity} --over-use refuse --lease 180");

@@ -2,9 +2,9 @@
 
 use super::system::{self, System};
 use anyhow::{Context, Result};
-use licraft::central::admin::{AdminRequest, Entitle};
-use licraft::central::document::BillingKind;
-use licraft::central::serve;
+use central::admin::{AdminRequest, Entitle};
+use central::serve;
+use documents::BillingKind;
 use serde_json::Value;
 use std::process::Child;
 

@@ -5,7 +5,7 @@ use super::generator::Generator;
 use super::report::{Row, Runs};
 use super::usage;
 use anyhow::{Context, Result, bail, ensure};
-use licraft::ha::supervisor::{has_ended, node_process};
+use node::supervisor::{has_ended, node_process};
 use serde_json::Value;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};

@@ -8,26 +8,26 @@ use super::report::{self, Row, Runs};
 use argon2::{Argon2, PasswordHasher};
 use axum::Router;
 use axum::body::Body;
+use backup::Backup;
+use calls::*;
 use fixtures::workloads::{JobPool, TAG};
 use http::header::{COOKIE, HOST, ORIGIN, SET_COOKIE};
 use http::{Request, Response, StatusCode};
 use http_body_util::BodyExt;
-use licraft::backup::Backup;
-use licraft::calls::*;
-use licraft::central::Asked;
-use licraft::ledger::MemoryLedger;
-use licraft::license::*;
-use licraft::listing::Lists;
-use licraft::machine::Host;
-use licraft::net::{AdminError, Kind, Peer};
-use licraft::pages::{PagesContext, router};
-use licraft::proto::admin::{
+use ledger::MemoryLedger;
+use license::*;
+use listing::Lists;
+use machine::Host;
+use net::{AdminError, Kind, Peer};
+use pages::{PagesContext, router};
+use proto::admin::{
     CertifyNodeRequest, Check, DrillReport, FenceDrillReport, InitializeReply, PairingCode, PromoteRequest,
     PromotionStakes, ProvisionRequest, SetAside, SwitchoverReport, SwitchoverRequest,
 };
 use std::sync::Arc;
 use std::time::Instant;
 use tower::ServiceExt;
+use upstream::Asked;
 
 const POOLS: usize = 100;
 const SEATS: u64 = 4;

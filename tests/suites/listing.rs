@@ -3,8 +3,8 @@
 
 use fixtures::rig::*;
 use fixtures::steps::steps;
-use licraft::license::*;
-use licraft::listing::{Directory, *};
+use license::*;
+use listing::{Directory, *};
 use proptest::prelude::*;
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
 use std::cell::Cell;

@@ -1,6 +1,6 @@
 //! One client without credentials that opens all connections and causes all the work that it can.
 
-use licraft::pki::tls::client_config;
+use pki::tls::client_config;
 use socket2::{Domain, Socket, Type};
 use std::net::SocketAddr;
 use std::sync::Arc;

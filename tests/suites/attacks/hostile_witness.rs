@@ -1,13 +1,13 @@
 //! An attacker controls the witness. It votes and has its own key, but none of its statements
 //! about the data may be trusted.
 
-use licraft::ha::identity::{NodeFile, NodeIdentity};
-use licraft::license::BatchAuth;
-use licraft::license::{Changes, Command, Millis, Request, RequestId, Role, Sealed, Stamp, State, User};
-use licraft::pki::seal::Sealer;
-use licraft::pki::tls::NodeTls;
-use licraft::raft::{Connect, GrpcConnect, Header, Lane};
-use licraft::store::{LeaderId, LogId, NodeInfo, SnapshotMeta, Vote, write_snapshot};
+use ha::identity::{NodeFile, NodeIdentity};
+use license::BatchAuth;
+use license::{Changes, Command, Millis, Request, RequestId, Role, Sealed, Stamp, State, User};
+use pki::seal::Sealer;
+use pki::tls::NodeTls;
+use raft::{Connect, GrpcConnect, Header, Lane};
+use store::{LeaderId, LogId, NodeInfo, SnapshotMeta, Vote, write_snapshot};
 use testkit::caller::Caller;
 use testkit::demo::{Lab, SECONDARY, WITNESS, port};
 

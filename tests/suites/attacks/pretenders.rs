@@ -2,9 +2,9 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as B64;
+use client::message::{JOSE_JSON, REQUEST_TYP};
 use http::StatusCode;
 use http::header::CONTENT_TYPE;
-use licraft::agent::message::{JOSE_JSON, REQUEST_TYP};
 use serde_json::json;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;

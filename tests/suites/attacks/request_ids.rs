@@ -1,13 +1,13 @@
 //! Request ids that are used again for another request, or by another caller.
 
+use calls::REQUEST_ID_KEY;
+use grpc::channel;
 use http::{Method, StatusCode};
-use licraft::calls::REQUEST_ID_KEY;
-use licraft::grpc::channel;
-use licraft::pki::ca::{certificates_from_pem, key_from_pem};
-use licraft::pki::tls::{Identity, admin_client};
-use licraft::proto::admin::tokens_client::TokensClient;
-use licraft::proto::admin::users_client::UsersClient;
-use licraft::proto::admin::{CreateTokenReply, CreateTokenRequest, UserRef};
+use pki::ca::{certificates_from_pem, key_from_pem};
+use pki::tls::{Identity, admin_client};
+use proto::admin::tokens_client::TokensClient;
+use proto::admin::users_client::UsersClient;
+use proto::admin::{CreateTokenReply, CreateTokenRequest, UserRef};
 use rustix::process::Signal;
 use rustls_pki_types::ServerName;
 use serde_json::{Value, json};

@@ -1,13 +1,13 @@
 //! An attacker has the key of the cluster CA: from a removed data node, a stolen disk, or an old backup.
 
-use licraft::calls::on_behalf;
-use licraft::grpc::channel;
-use licraft::ha::identity::NodeIdentity;
-use licraft::pki::ca::{Leaf, Purpose, csr, not_after, not_before};
-use licraft::pki::jws::{Algorithm, SigningKey};
-use licraft::pki::tls::{CLUSTER_URI, Identity, NODE_URI, NodeTls, admin_client};
-use licraft::proto::admin::UserRef;
-use licraft::proto::admin::users_client::UsersClient;
+use calls::on_behalf;
+use grpc::channel;
+use ha::identity::NodeIdentity;
+use pki::ca::{Leaf, Purpose, csr, not_after, not_before};
+use pki::jws::{Algorithm, SigningKey};
+use pki::tls::{CLUSTER_URI, Identity, NODE_URI, NodeTls, admin_client};
+use proto::admin::UserRef;
+use proto::admin::users_client::UsersClient;
 use rustls_pki_types::ServerName;
 use std::sync::Arc;
 use testkit::caller::Caller;

@@ -1,6 +1,6 @@
 //! Administration with clicks: a second factor, a backup, the message of the day.
 
-use licraft::license::Millis;
+use license::Millis;
 use serde_json::json;
 use testkit::demo::{Lab, PASSWORD, PRIMARY, until};
 use testkit::driver::{Browser, Driver};
@@ -26,7 +26,7 @@ fn sign_out(browser: &Browser) {
 }
 
 pub fn step() -> u64 {
-    let Millis(now) = licraft::machine::wall_clock()();
+    let Millis(now) = machine::wall_clock()();
     now / STEP_MS
 }
 

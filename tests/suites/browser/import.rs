@@ -1,8 +1,8 @@
 //! A vendor moves in, by clicks: 500 customers from a spreadsheet, and a webhook for the shop.
 
-use licraft::central::admin::{AdminReply, AdminRequest, Caller};
-use licraft::central::{Service, serve};
-use licraft::machine::wall_clock;
+use central::admin::{AdminReply, AdminRequest, Caller};
+use central::{Service, serve};
+use machine::wall_clock;
 use std::path::PathBuf;
 use testkit::demo::PASSWORD;
 use testkit::driver::{Driver, Site};
@@ -30,7 +30,7 @@ fn an_operator_imports_500_customers_and_adds_a_webhook() {
     let (dir, runtime) = (tempfile::tempdir().unwrap(), tokio::runtime::Runtime::new().unwrap());
     let (home, caller) = (Home(dir.path().join("central")), Caller::operator("tester"));
     let service = Service::create(&home.0, "Test", None, &caller, wall_clock()).unwrap();
-    let (name, passwords) = ("olga".to_owned(), licraft::pki::passwords::Passwords::default());
+    let (name, passwords) = ("olga".to_owned(), pki::passwords::Passwords::default());
     let password_hash = runtime.block_on(passwords.hash(&name, PASSWORD.to_owned().into(), 1)).unwrap();
     service
         .admin(&caller, AdminRequest::CreateUser { name, smart_account: None, password_hash, must_change: false })

@@ -169,7 +169,7 @@ fn a_new_server_gets_its_first_product_a_backup_and_a_standby_on_the_pages() {
     browser.fill("#invitation", invited["invitation"].as_str().unwrap());
     browser.press("Connect");
     let root = lab.folder().join("central/vendor-root.pem");
-    browser.until_says(&licraft::central::VendorRoot::from_file(&root).unwrap().fingerprint());
+    browser.until_says(&upstream::VendorRoot::from_file(&root).unwrap().fingerprint());
     browser.is_sound("connected");
     let mut register = Command::new(program());
     register.args(["agent", "register", "--host-name", "router-7", "--connection", &browser.content("connection")]);

@@ -20,7 +20,7 @@ fn step(browser: &Browser, fields: &[(&str, &str)], button: &str, result: &str) 
 
 /// A date field takes keys in the order of the browser's locale, so a script sets it.
 fn set_day(browser: &Browser, id: &str, days_from_now: u64) {
-    let day = licraft::machine::wall_clock()().plus(days_from_now * licraft::license::Millis::DAY).day();
+    let day = machine::wall_clock()().plus(days_from_now * license::Millis::DAY).day();
     browser.run(&format!("document.getElementById('{id}').value = '{day}'"));
 }
 

@@ -33,7 +33,7 @@ impl Shop {
     fn rules_of(&self, name: &str, tag: &str) -> String {
         let customer = self.sales(json!({"customer": {"smart_account": name}})).unwrap();
         let license = customer["accounts"][0]["licenses"].as_array().unwrap().iter().find(|has| has["tag"] == tag);
-        licraft::central::admin::rules_in_words(&serde_json::from_value(license.unwrap().clone()).unwrap()).join("; ")
+        central::admin::rules_in_words(&serde_json::from_value(license.unwrap().clone()).unwrap()).join("; ")
     }
 
     fn everything(&self) -> [Value; 2] {
@@ -43,7 +43,7 @@ impl Shop {
     /// Starts again from a store as it was before the catalog.
     fn without_catalog(self) -> Self {
         self.with_store(|store| {
-            let mut batch = licraft::central::Batch::default();
+            let mut batch = central::Batch::default();
             for table in ["catalog", "smart-account-look"] {
                 store.keys(&[table]).unwrap().iter().for_each(|key| batch.remove(key));
             }

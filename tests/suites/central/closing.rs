@@ -95,7 +95,7 @@ async fn only_an_empty_account_ends_and_an_ended_one_does_not_come_back() {
     let (copy_ledger, copy) = scene.copy();
     let request = scene.node.begin_sync(scene.account, "admin").await.unwrap();
     let honest: SyncRequest = Unverified::parse(&request).unwrap().claims().unwrap();
-    let used = document::TagUsage { tag: "BASE".into(), in_use: 1, substitution: 0 };
+    let used = documents::TagUsage { tag: "BASE".into(), in_use: 1, substitution: 0 };
     for full in [
         SyncRequest { closing: true, instances: 1, ..honest.clone() },
         SyncRequest { closing: true, usage: vec![used], ..honest },

@@ -185,7 +185,7 @@ fn hosting_outlasts_a_key_rotation_of_the_cluster() {
 #[test]
 fn only_customers_whose_licenses_have_ended_are_stopped_together() {
     let mut model = Model::new();
-    let today = licraft::license::Millis(model.site.time().unsigned_abs() * 1_000).day();
+    let today = license::Millis(model.site.time().unsigned_abs() * 1_000).day();
     for (customer, state) in [
         ("Ended", format!("--status trial --paid-until {today}")),
         ("Late", format!("--paid-until {today}")),

@@ -2,8 +2,8 @@
 
 use super::shop::{Shop, Value, json};
 use super::*;
-use licraft::central::admin::{ShopReply, ShopRequest};
-use licraft::central::import::{Import, Reading, Report};
+use central::admin::{ShopReply, ShopRequest};
+use central::import::{Import, Reading, Report};
 
 const HEADER: &str =
     "Customer,Virtual account,Reference,License,License name,Quantity,First day,Last day,Serial number\n";
@@ -82,7 +82,7 @@ async fn a_file_is_imported_once_and_reaches_the_server() {
         ["Müller GmbH", "Werk", {"BASE": 1200}],
     ]);
     assert_eq!(json!(has), expected);
-    assert_eq!(json!([old[0]["sha256"], old[0]["owner"]]), json!([document::Digest::of_text("PAK-1"), 1]));
+    assert_eq!(json!([old[0]["sha256"], old[0]["owner"]]), json!([documents::Digest::of_text("PAK-1"), 1]));
     assert_eq!(shop.ask(json!({"show-order": {"order": "INV-1"}})).unwrap()["lines"][1]["first_day"], "2030-03-04");
     shop.register().await;
     shop.sync().await;

@@ -1,8 +1,8 @@
 //! A removed data node knows the old keys. They are replaced, and central refuses them.
 
 use super::*;
-use licraft::central::next_server_key;
-use licraft::pki::seal::fresh_key;
+use documents::next_server_key;
+use pki::seal::fresh_key;
 
 /// Replaces the keys in the same way as the active node after a removal.
 pub fn replace_keys(scene: &Scene) {

@@ -11,7 +11,7 @@ struct Source {
 
 impl Source {
     fn new(central: &Central, address: &str) -> Self {
-        let tls = licraft::pki::tls::client_config([central.root().der()]).unwrap();
+        let tls = pki::tls::client_config([central.root().der()]).unwrap();
         let builder = reqwest::Client::builder().tls_backend_preconfigured(tls).no_proxy();
         let http = builder.local_address(address.parse::<IpAddr>().unwrap()).build().unwrap();
         Self { http, url: central.url() }
@@ -44,7 +44,7 @@ async fn a_source_that_sends_too_much_waits_while_others_are_served() {
     noisy.flood(b"no document", 400).await;
     let limited = noisy.flood(&sync, 200).await;
     let wait: u64 = limited.headers()["retry-after"].to_str().unwrap().parse().unwrap();
-    let problem: licraft::net::Problem = limited.json().await.unwrap();
+    let problem: net::Problem = limited.json().await.unwrap();
     assert!(wait >= 1 && problem.retry_after_ms.unwrap() >= 1_000, "{problem:?}");
     assert!(problem.detail.contains("127.0.0.1") && problem.code == "too-many-requests", "{problem:?}");
     assert_eq!(noisy.http.get(format!("{}/healthz", noisy.url)).send().await.unwrap().status(), 200);

@@ -46,21 +46,17 @@ mod sync_times;
 mod webhooks;
 mod worklists;
 
-use licraft::central::admin::{AdminReply, AdminRequest, Caller, Entitle, ServerRow};
-use licraft::central::document::{
-    BillingKind, Der, FormerKey, NewKeys, SignedRequest, SyncRequest, SyncResponse, Unverified,
-};
-use licraft::central::serve::Running;
-use licraft::central::{
-    CentralError, LinkError, RefusalReason, Service, SyncService, Upstream, UpstreamError, VendorRoot, document,
-    schedule, serve,
-};
-use licraft::ledger::{Fault, Ledger, MemoryLedger, Observer, ProposeError};
-use licraft::license::*;
-use licraft::machine::wall_clock;
-use licraft::pki::jws::{Header, SigningKey};
-use licraft::pki::seal::Sealer;
-use licraft::pki::{ca, chain};
+use central::admin::{AdminReply, AdminRequest, Caller, Entitle, ServerRow};
+use central::serve::Running;
+use central::{CentralError, Service, serve};
+use documents::RefusalReason;
+use documents::{BillingKind, Der, FormerKey, NewKeys, SignedRequest, SyncRequest, SyncResponse, Unverified};
+use ledger::{Fault, Ledger, MemoryLedger, Observer, ProposeError};
+use license::*;
+use machine::wall_clock;
+use pki::jws::{Header, SigningKey};
+use pki::seal::Sealer;
+use pki::{ca, chain};
 use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command as Process, Stdio};
@@ -68,6 +64,7 @@ use std::slice;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
+use upstream::{LinkError, SyncService, Upstream, UpstreamError, VendorRoot, schedule};
 
 const SERVER: &str = "00112233445566778899aabbccddeeff";
 const DEADLINE: Duration = Duration::from_secs(20);
@@ -221,7 +218,7 @@ fn answered(service: &Service, document: &[u8]) -> Result<Vec<u8>, String> {
 }
 
 async fn post(url: &str, root: &VendorRoot, document: &[u8]) -> Result<Vec<u8>, u16> {
-    let tls = licraft::pki::tls::client_config([root.der()]).unwrap();
+    let tls = pki::tls::client_config([root.der()]).unwrap();
     let http = reqwest::Client::builder().tls_backend_preconfigured(tls).build().unwrap();
     let response = http.post(format!("{url}/v1/documents")).body(document.to_vec()).send().await.unwrap();
     match response.status() {
@@ -363,8 +360,8 @@ fn forge(state: &State, sealer: &Sealer, account: AccountId, request: &SyncReque
     let signer = open(AccountKeys::SIGNER_KEY_CONTEXT, &keys.signer_key);
     let own = state.server_certificate().own_key.as_ref().unwrap();
     let server = open(ServerCertificate::OWN_KEY_CONTEXT, &own.key);
-    let request = SignedRequest::new(document::text(request), None, &server, vec![]).unwrap();
-    document::sign::<SyncRequest>(&request.payload(), &signer, Header::default()).unwrap()
+    let request = SignedRequest::new(documents::text(request), None, &server, vec![]).unwrap();
+    documents::sign::<SyncRequest>(&request.payload(), &signer, Header::default()).unwrap()
 }
 
 fn refusal(error: &UpstreamError) -> RefusalReason {
@@ -821,7 +818,7 @@ async fn sequence_numbers_never_go_back_or_skip() {
         let status = scene.central.post(&forged).await.unwrap_err();
         assert_eq!(status, if seq == 0 { 400 } else { 409 }, "seq {seq}");
     }
-    let forged = scene.forge(&SyncRequest { previous: document::Digest([7; 32]), ..next });
+    let forged = scene.forge(&SyncRequest { previous: documents::Digest([7; 32]), ..next });
     assert_eq!(scene.central.post(&forged).await, Err(409));
     assert_eq!(scene.node.synchronize(scene.account, "admin").await.unwrap().seq, 3);
 }
@@ -888,7 +885,7 @@ async fn a_site_cannot_act_as_central_and_another_vendor_cannot_act_as_ours() {
     ];
     for chain in &chains {
         let header = Header::default().with_chain(chain.iter().map(Vec::as_slice));
-        let forged = document::sign::<SyncResponse>(&document::text(&body), &key, header).unwrap();
+        let forged = documents::sign::<SyncResponse>(&documents::text(&body), &key, header).unwrap();
         let error = scene.node.import(&forged, false, "admin").await.unwrap_err();
         assert!(matches!(error, UpstreamError::Response(_)), "{error}");
     }
@@ -905,11 +902,11 @@ async fn a_request_signed_by_another_key_changes_nothing() {
     let scene = Scene::new().await;
     let request = scene.node.begin_sync(scene.account, "admin").await.unwrap();
     let signed = Unverified::parse(&request).unwrap().signed_request().unwrap();
-    let stranger = SigningKey::generate(licraft::pki::jws::Algorithm::EdDsa).unwrap();
-    let forged = document::sign::<SyncRequest>(&signed.payload(), &stranger, Header::default()).unwrap();
+    let stranger = SigningKey::generate(pki::jws::Algorithm::EdDsa).unwrap();
+    let forged = documents::sign::<SyncRequest>(&signed.payload(), &stranger, Header::default()).unwrap();
     assert_eq!(scene.central.post(&forged).await, Err(403));
     assert_eq!(scene.central.post(b"not a document").await, Err(400));
-    assert_eq!(scene.central.post(&vec![b' '; document::MAX_DOCUMENT_BYTES + 1]).await, Err(413));
+    assert_eq!(scene.central.post(&vec![b' '; documents::MAX_DOCUMENT_BYTES + 1]).await, Err(413));
     assert_eq!(scene.central.servers().await[0].seq, 0);
 }
 
@@ -1129,14 +1126,14 @@ async fn the_certificates_of_an_account_are_renewed_before_they_end() {
 
     // Central certifies a new key of an account only if the former key has signed it.
     let mut forged: SyncRequest = Unverified::parse(&asked.document).unwrap().claims().unwrap();
-    let other = SigningKey::generate(licraft::pki::jws::Algorithm::EdDsa).unwrap();
+    let other = SigningKey::generate(pki::jws::Algorithm::EdDsa).unwrap();
     let signer_key = other.public_key().to_jwk();
     let before = FormerKey { key: forged.keys.unwrap().signer_key, ..FormerKey::new(&other, &signer_key).unwrap() };
     forged.keys = Some(NewKeys { ca_csr: Der(ca::csr(&other, "x").unwrap()), signer_key, before });
     forged.seq = account().sync.seq + 1;
-    forged.previous = document::Digest(account().sync.last_response);
-    let forged = SignedRequest::new(document::text(&forged), None, &other, vec![]).unwrap();
-    let forged = document::sign::<SyncRequest>(&forged.payload(), &other, Header::default()).unwrap();
+    forged.previous = documents::Digest(account().sync.last_response);
+    let forged = SignedRequest::new(documents::text(&forged), None, &other, vec![]).unwrap();
+    let forged = documents::sign::<SyncRequest>(&forged.payload(), &other, Header::default()).unwrap();
     let said = service.answer(&forged).unwrap_err().to_string();
     assert!(said.contains("signature is not valid"), "{said}");
 }

@@ -1,8 +1,8 @@
 //! Usage reports and the conversion of old licenses.
 
 use super::*;
-use licraft::central::admin::{PolicyChange, SetOldLicense, SetPolicy};
-use licraft::central::document::Digest;
+use central::admin::{PolicyChange, SetOldLicense, SetPolicy};
+use documents::Digest;
 use rand::{RngExt, SeedableRng};
 
 impl Scene {
@@ -160,7 +160,7 @@ async fn the_meter_sets_periods_and_dates_and_many_records_take_several_requests
         assert_eq!(days(scene.report(&format!("{device:\"<128}"), &records)), 7);
     }
     scene.sync().await;
-    assert_eq!(scene.sums().await, starts.map(|at| (licraft::machine::date(Millis(at)), 3_000)));
+    assert_eq!(scene.sums().await, starts.map(|at| (machine::date(Millis(at)), 3_000)));
     assert_eq!(scene.account().sync.seq, 4);
 }
 
@@ -174,7 +174,7 @@ async fn an_old_license_is_converted_once_for_one_customer() {
     );
     admit(&scene.central.home(), &scene.node, rival).await.unwrap();
     let signer = scene.ledger.state().account(rival).unwrap().keys.clone().unwrap().signer_cert;
-    assert_eq!(ca::certificate_key(&signer).unwrap().algorithm(), licraft::pki::jws::Algorithm::Es256);
+    assert_eq!(ca::certificate_key(&signer).unwrap().algorithm(), pki::jws::Algorithm::Es256);
     let old = ["A", "B", "unknown"].map(|name| (Digest::of_text(name).0, name.to_owned()));
     let entry = |n: usize, tag: &str, owner: Option<&str>| {
         AdminRequest::SetOldLicense(SetOldLicense {

@@ -255,19 +255,19 @@ fn the_audit_log_names_every_change_and_shows_when_it_was_altered() {
     assert!(error.starts_with("Error: the audit log is damaged or was changed at entry 3"), "{error}");
     assert_eq!(central.ok(&["audit", "export", "--after", "3"]).lines().count(), 2);
     // Change the store itself, as an attacker with access to the disk.
-    let store = licraft::central::Store::open(&central.home).unwrap();
+    let store = central::Store::open(&central.home).unwrap();
     let key = "audit\x00000002";
     let mut entry: AuditEntry = store.get(key).unwrap().unwrap();
     entry.detail = "Nothing".into();
-    let mut batch = licraft::central::Batch::default();
+    let mut batch = central::Batch::default();
     batch.put(key, &entry);
     store.commit(batch).unwrap();
     drop(store);
     let error = central.refused(&["audit", "verify"]);
     assert!(error.starts_with("Error: the audit log is damaged or was changed at entry 2"), "{error}");
     // Remove the last entries. The rest is in order.
-    let store = licraft::central::Store::open(&central.home).unwrap();
-    let mut batch = licraft::central::Batch::default();
+    let store = central::Store::open(&central.home).unwrap();
+    let mut batch = central::Batch::default();
     batch.remove("audit\x00000005");
     entry.detail = "Example, Example/Default, Example/Lab".into();
     batch.put(key, &entry);

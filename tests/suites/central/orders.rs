@@ -229,8 +229,7 @@ fn the_terms_of_format_1_become_orders_once_also_in_a_backup() {
     ];
     let [own, copied] = [(false, "ord_4"), (true, "ord_1000004")].map(|(copy, newest)| {
         let shop = Shop::new().with_store(|store| {
-            let (mut batch, mut meta) =
-                (licraft::central::Batch::default(), store.get::<Value>("meta").unwrap().unwrap());
+            let (mut batch, mut meta) = (central::Batch::default(), store.get::<Value>("meta").unwrap().unwrap());
             (meta["format"], meta["copy"]) = (1.into(), copy.into());
             batch.put("meta", &meta);
             let license = json!({"tag": "X", "name": "Ex", "export_controlled": true, "terms": terms});
@@ -319,7 +318,7 @@ fn a_second_restore_of_one_backup_uses_new_numbers() {
             let mut meta = store.get::<Value>("meta").unwrap().unwrap();
             meta["copy"] = true.into();
             meta["tidied"] = midnight("2030-01-10").into();
-            let mut batch = licraft::central::Batch::default();
+            let mut batch = central::Batch::default();
             batch.put("meta", &meta);
             store.commit(batch).unwrap();
         });

@@ -124,7 +124,7 @@ async fn of_all_who_have_read_a_record_only_one_changes_it() {
 #[test]
 fn numbers_of_events_only_grow_through_a_full_ring_of_release_0_1_and_a_restore() {
     let shop = Shop::new().with_store(|store| {
-        let (mut batch, mut meta) = (licraft::central::Batch::default(), store.get::<Value>("meta").unwrap().unwrap());
+        let (mut batch, mut meta) = (central::Batch::default(), store.get::<Value>("meta").unwrap().unwrap());
         for seq in 6..=10_005 {
             let event =
                 json!({"at": 20_000 - seq, "kind": "old", "server": "", "account": "", "message": seq.to_string()});

@@ -2,7 +2,7 @@
 
 use super::shop::*;
 use super::*;
-use licraft::pki::jws::Jws;
+use pki::jws::Jws;
 
 /// The payload of a proof that leads to the vendor root.
 fn proof(shop: &Shop, proofs: &Proofs, tag: &str) -> Value {

@@ -3,7 +3,7 @@
 use super::keys::{replace_keys, stolen};
 use super::registration::{STRANGER, code_for, server_with};
 use super::*;
-use licraft::pki::registration::RegistrationCode;
+use pki::registration::RegistrationCode;
 use testkit::pins::Site;
 
 async fn scene() -> Scene {
@@ -120,7 +120,7 @@ async fn a_code_does_not_help_a_copy_with_replaced_keys() {
 async fn the_certificates_of_another_account_do_not_give_its_id() {
     let scene = scene().await;
     let keys = scene.account().keys.unwrap();
-    let other = SigningKey::generate(licraft::pki::jws::Algorithm::EdDsa).unwrap().to_pkcs8_der().unwrap();
+    let other = SigningKey::generate(pki::jws::Algorithm::EdDsa).unwrap().to_pkcs8_der().unwrap();
     let other_ca = scene.sealer.seal(AccountKeys::CA_KEY_CONTEXT, &other);
     for (ca_key, reason) in [(other_ca, RefusalReason::Signature), (keys.ca_key.clone(), RefusalReason::AccountExists)]
     {

@@ -1,8 +1,8 @@
 //! Knowing a customer's names is not enough: an account needs a registration code, or the vendor must approve it.
 
 use super::*;
-use licraft::central::document::Digest;
-use licraft::pki::registration::RegistrationCode;
+use documents::Digest;
+use pki::registration::RegistrationCode;
 
 pub const STRANGER: &str = "ffffffffffffffffffffffffffffffff";
 

@@ -92,7 +92,7 @@ impl Rest {
 }
 
 pub fn http(central: &Central) -> reqwest::Client {
-    let tls = licraft::pki::tls::client_config([central.root().der()]).unwrap();
+    let tls = pki::tls::client_config([central.root().der()]).unwrap();
     let builder = reqwest::Client::builder().tls_backend_preconfigured(tls).no_proxy();
     builder.redirect(reqwest::redirect::Policy::none()).build().unwrap()
 }
@@ -262,8 +262,7 @@ async fn a_shop_can_repeat_each_call() {
 async fn a_refusal_waits_for_the_body_and_keeps_the_connection() {
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
     let central = Central::start().await;
-    let tls =
-        tokio_rustls::TlsConnector::from(Arc::new(licraft::pki::tls::client_config([central.root().der()]).unwrap()));
+    let tls = tokio_rustls::TlsConnector::from(Arc::new(pki::tls::client_config([central.root().der()]).unwrap()));
     let tcp = tokio::net::TcpStream::connect(central.running.as_ref().unwrap().address).await.unwrap();
     let mut stream = tls.connect("127.0.0.1".try_into().unwrap(), tcp).await.unwrap();
     let body = " ".repeat(1 << 20);

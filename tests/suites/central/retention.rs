@@ -23,7 +23,7 @@ async fn forgotten_usage_records_stay_in_the_sums_and_do_not_count_again() {
             let at = Millis(midnight(day));
             UsageRecord { sequence, tag: "X".into(), amount, from: at, to: at }
         });
-        request.reports = vec![document::DeviceRecords { udi: Udi::new("P", "1"), records: records.collect() }];
+        request.reports = vec![documents::DeviceRecords { udi: Udi::new("P", "1"), records: records.collect() }];
         shop.send(&mut request).receipts.totals
     };
     let first = [(1, 1, "2029-12-01"), (2, 2, "2030-01-05"), (3, 4, "2099-01-01")];

@@ -1,15 +1,15 @@
 //! The issuing CA is replaced. Servers and products that know the vendor root do not notice it.
 
 use super::*;
-use licraft::agent::message::LicenseCount;
-use licraft::agent::{Agent, Product, RootPin, Settings as AgentSettings};
-use licraft::net::{Limits, serve_tls};
-use licraft::pki::ca;
-use licraft::pki::ca::{certificates_pem, fingerprint};
-use licraft::pki::jws::Algorithm;
-use licraft::pki::tls::{Identity, ServerTls};
-use licraft::product::{ProductContext, Serving, ServingGuard, router, token_hash};
-use licraft::telemetry::Metrics;
+use client::message::LicenseCount;
+use client::{Agent, Product, RootPin, Settings as AgentSettings};
+use net::{Limits, serve_tls};
+use pki::ca;
+use pki::ca::{certificates_pem, fingerprint};
+use pki::jws::Algorithm;
+use pki::tls::{Identity, ServerTls};
+use product::{ProductContext, Serving, ServingGuard, router, token_hash};
+use telemetry::Metrics;
 use tokio_util::sync::CancellationToken;
 
 const TOKEN: &str = "a-good-registration-token";

@@ -1,7 +1,7 @@
 //! Central and one server with a clock that stands still, for tests that live through years.
 
 use super::*;
-pub use licraft::central::admin::{Day, OrderReply};
+pub use central::admin::{Day, OrderReply};
 pub use serde_json::{Value, json};
 use std::sync::atomic::AtomicU64;
 
@@ -96,8 +96,8 @@ impl Shop {
         self.ask(json!("list-accounts")).unwrap()[0].clone()
     }
 
-    pub fn license(&self) -> document::LicenseTerms {
-        let all: Vec<document::LicenseTerms> = serde_json::from_value(self.customer()["licenses"].clone()).unwrap();
+    pub fn license(&self) -> documents::LicenseTerms {
+        let all: Vec<documents::LicenseTerms> = serde_json::from_value(self.customer()["licenses"].clone()).unwrap();
         all.into_iter().find(|license| license.tag == "X").unwrap()
     }
 
@@ -111,7 +111,7 @@ impl Shop {
         all.as_array().unwrap().iter().filter(|e| e["kind"] == kind).map(|e| e["message"].clone()).collect()
     }
 
-    pub async fn register(&self) -> document::RegistrationResponse {
+    pub async fn register(&self) -> documents::RegistrationResponse {
         self.node.approve_account(self.account, "admin").await.unwrap_err();
         self.exchange().await
     }
@@ -120,7 +120,7 @@ impl Shop {
         self.exchange().await
     }
 
-    async fn exchange<T: document::Body>(&self) -> T {
+    async fn exchange<T: documents::Body>(&self) -> T {
         let request = self.node.request(self.account, "admin").await.unwrap();
         let response = answered(&self.service, &request.document).unwrap();
         self.node.import(&response, false, "admin").await.unwrap();
@@ -147,8 +147,8 @@ impl Shop {
     }
 
     /// Stops central, gives its store to `change`, and starts it again.
-    pub fn with_store(self, change: impl FnOnce(&licraft::central::Store)) -> Self {
-        use licraft::central::Store;
+    pub fn with_store(self, change: impl FnOnce(&central::Store)) -> Self {
+        use central::Store;
         let home = self.dir.path().join("central");
         drop(self.service);
         change(&unlocked(|| Store::open(&home)));

@@ -3,7 +3,7 @@
 use super::rest::Rest;
 use super::shop::{Shop, Value, json, of_customer};
 use super::*;
-use licraft::central::{Batch, Store};
+use central::{Batch, Store};
 use testkit::wait::until;
 
 struct Receiver {

@@ -50,7 +50,7 @@ fn a_closed_pipe_is_no_error() {
 #[test]
 fn a_closed_pipe_hides_no_failure_and_ends_a_stream() {
     let node = Node::with_account();
-    node.cluster.status.lock().cluster = licraft::calls::ClusterState::Stopped;
+    node.cluster.status.lock().cluster = calls::ClusterState::Stopped;
     assert_eq!(run(&node, "ha status", closed_pipe(), Stdio::null()).0, Some(3));
     assert_eq!(run(&node, "doctor", closed_pipe(), Stdio::null()).0, Some(1));
     assert_eq!(run(&node, "event list --follow", closed_pipe(), Stdio::null()).0, Some(0));
@@ -66,7 +66,7 @@ fn a_dash_exports_the_audit_log_to_standard_output() {
 #[test]
 fn a_critical_check_stays_critical_without_output() {
     let node = Node::active();
-    node.cluster.status.lock().cluster = licraft::calls::ClusterState::NoQuorum;
+    node.cluster.status.lock().cluster = calls::ClusterState::NoQuorum;
     for out in [closed_pipe(), full_disk()] {
         assert_eq!(run(&node, "check", out, Stdio::null()).0, Some(2));
     }

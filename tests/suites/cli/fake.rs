@@ -1,29 +1,28 @@
 //! An admin service with a state in memory, and with a simulated cluster and central.
 
 use async_trait::async_trait;
-use licraft::backup::{Backup, Lag, Manifest};
-use licraft::calls::*;
-use licraft::central::Asked;
-use licraft::grpc::{SocketFile, serve, unix};
-use licraft::ledger::{Fault, Ledger, MemoryLedger, ProposeError};
-use licraft::license;
-use licraft::license::*;
-use licraft::listing::Lists;
-use licraft::net::{AdminError, Kind};
-use licraft::pki::ca::Authority;
-use licraft::pki::passwords;
-use licraft::pki::seal::Sealer;
-use licraft::proto::admin::{
+use backup::{Backup, Lag, Manifest};
+use calls::*;
+use grpc::{SocketFile, serve, unix};
+use ledger::{Fault, Ledger, MemoryLedger, ProposeError};
+use license::*;
+use listing::Lists;
+use net::{AdminError, Kind};
+use parking_lot::Mutex;
+use pki::ca::Authority;
+use pki::passwords;
+use pki::seal::Sealer;
+use proto::admin::{
     Check, CheckResult, DrillReport, FenceDrillReport, InitializeReply, PairingCode, PromoteRequest, PromotionStakes,
     ProvisionRequest, SetAside, SwitchoverReport, SwitchoverRequest,
 };
-use licraft::store::{LeaderId, LogId};
-use parking_lot::Mutex;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
+use store::{LeaderId, LogId};
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
+use upstream::Asked;
 
 pub fn now() -> Millis {
     let elapsed = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
@@ -155,7 +154,7 @@ impl ClusterControl for Cluster {
                 .hint("`licraft ha status` shows the nodes"));
         }
         let report = SwitchoverReport { from: "primary-node".into(), to, gap_ms: 12 };
-        Ok(Some(report).filter(|_| !request.dry_run))
+        Ok((!request.dry_run).then_some(report))
     }
     async fn stop(&self, force: bool, progress: Progress) -> Result<(), AdminError> {
         if !force && self.status.lock().cluster == ClusterState::NoQuorum {
@@ -231,11 +230,7 @@ impl ClusterControl for Cluster {
     async fn take_sealing_key(&self, _: &[u8]) -> Result<Digest32, AdminError> {
         Err(AdminError::new(Kind::NotBuilt, "no member asks here"))
     }
-    async fn certify_node(
-        &self,
-        _: &str,
-        _: &licraft::proto::admin::CertifyNodeRequest,
-    ) -> Result<Vec<u8>, AdminError> {
+    async fn certify_node(&self, _: &str, _: &proto::admin::CertifyNodeRequest) -> Result<Vec<u8>, AdminError> {
         Err(AdminError::new(Kind::NotBuilt, "no member asks here"))
     }
     async fn backup(&self) -> Result<Backup, AdminError> {
@@ -309,7 +304,7 @@ impl SyncControl for Central {
     }
     async fn import_response(&self, document: &[u8], _: bool, _: &str) -> Result<Imported, AdminError> {
         // Like the real service, it checks the account of a response before the signature.
-        let name = licraft::central::document::addressee(document).unwrap();
+        let name = documents::addressee(document).unwrap();
         let missing = || AdminError::new(Kind::State, format!("account {name:?} does not exist here"));
         let account = self.0.state().account_by_name(&name).ok_or_else(missing)?.id;
         let (tag, name) = ("ENH".to_owned(), "UC Manager Enhanced".to_owned());
@@ -397,7 +392,7 @@ impl Node {
         let ca = Authority::self_signed("cluster", 30, now()).unwrap();
         let authority = (ca.cert_der().to_vec(), ca.key_pkcs8().to_vec());
         let node = Self { runtime, ledger, cluster, dir, sealer, authority, _socket: socket };
-        node.runtime.spawn(serve(licraft::calls::Service::new(node.parts(route)), incoming, std::future::pending()));
+        node.runtime.spawn(serve(calls::Service::new(node.parts(route)), incoming, std::future::pending()));
         node
     }
 
@@ -464,13 +459,13 @@ impl Node {
     fn admit(&self, token: &str, sn: &str, host_name: Option<&str>, devices: Vec<Device>) -> InstanceId {
         let at = now();
         let certificate = IdCertificate {
-            serial: licraft::pki::random::bytes(),
-            key_hash: licraft::pki::sha256(sn.as_bytes()),
+            serial: pki::random::bytes(),
+            key_hash: pki::sha256(sn.as_bytes()),
             not_before: at,
             not_after: at.plus(CERTIFICATE_LIFE),
         };
         let register = Command::Register {
-            token_hash: licraft::pki::sha256(token.as_bytes()),
+            token_hash: pki::sha256(token.as_bytes()),
             udi: Udi { pid: "PI-SOFTWARE".into(), sn: sn.into() },
             host_name: host_name.map(Into::into),
             product_type: "Prime".into(),

@@ -2,7 +2,7 @@
 
 use super::fake::{Node, normal};
 use super::{licraft, stdout};
-use licraft::calls::{ClusterState, NodeRole, NodeState};
+use calls::{ClusterState, NodeRole, NodeState};
 
 /// The exit code and the output.
 fn check(node: &Node) -> (i32, String) {

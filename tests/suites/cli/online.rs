@@ -2,10 +2,10 @@
 
 use super::fake::{Node, normal};
 use super::{licraft, stderr, stdout};
-use licraft::backup::Lag;
-use licraft::calls::{ClusterState, Route};
-use licraft::net::{AdminError, Kind};
-use licraft::pki::totp::Seed;
+use backup::Lag;
+use calls::{ClusterState, Route};
+use net::{AdminError, Kind};
+use pki::totp::Seed;
 use serde_json::Value;
 use std::os::unix::fs::PermissionsExt;
 use testkit::response::forged_response;
@@ -47,8 +47,8 @@ fn init_generates_or_reads_a_password() {
 }
 
 impl Node {
-    fn ledger_state(&self) -> std::sync::Arc<licraft::license::State> {
-        licraft::raft::Ledger::state(&*self.ledger)
+    fn ledger_state(&self) -> std::sync::Arc<license::State> {
+        raft::Ledger::state(&*self.ledger)
     }
 }
 
@@ -209,7 +209,7 @@ fn a_second_factor_is_enrolled_confirmed_and_reset() {
     assert_eq!(made["uri"], uri.as_str());
     let asked = |node: &Node| json(node, &["user", "list"])[0]["secondFactor"].clone();
     assert_eq!(asked(&node), false);
-    let sealer = node.parts(licraft::calls::Route::Here).sealer.as_ref()().unwrap();
+    let sealer = node.parts(calls::Route::Here).sealer.as_ref()().unwrap();
     let totp = |node: &Node| node.ledger_state().user("admin").unwrap().totp.clone().unwrap();
     let seed = Seed::open(&sealer, &totp(&node).seed).unwrap();
     assert_eq!(*seed.secret(), secret);
@@ -288,8 +288,8 @@ fn a_cluster_of_devices_is_shown_and_found_by_each_device() {
     let node = Node::with_account();
     let token = json(&node, &["token", "create"])["token"].as_str().unwrap().to_owned();
     let device = |sn: &str, host: Option<&str>| {
-        let udi = licraft::license::Udi { pid: "PI-SOFTWARE".into(), sn: sn.into() };
-        licraft::license::Device { udi: udi.into(), host_name: host.map(Into::into) }
+        let udi = license::Udi { pid: "PI-SOFTWARE".into(), sn: sn.into() };
+        license::Device { udi: udi.into(), host_name: host.map(Into::into) }
     };
     node.register_for(&token, "SN1", vec![device("SN2", Some("calls-2")), device("SN3", None)]);
     let shown = json(&node, &["instance", "show", "PI-SOFTWARE:SN3"]);
@@ -374,7 +374,7 @@ fn api_clients_are_created_for_an_account_and_listed_without_their_secret() {
     let node = Node::with_account();
     let made = json(&node, &["api-client", "create", "--account", "TEST", "--description", "monitoring"]);
     let (id, secret) = (made["id"].as_str().unwrap(), made["secret"].as_str().unwrap());
-    let hash = licraft::pki::sha256(secret.as_bytes());
+    let hash = pki::sha256(secret.as_bytes());
     assert_eq!(node.ledger_state().api_client(id).unwrap().secret_hash, hash);
     let listed = stdout(&node.run(&["api-client", "list", "-o", "json"]).success());
     assert!(listed.contains(id) && listed.contains("monitoring") && !listed.contains(secret), "{listed}");
@@ -893,7 +893,7 @@ fn status_in_all_forms() {
     assert!(text.ends_with(" 2/53CDB68\n(1 row)\n\nCluster is normal.\n"), "{text}");
     assert_eq!(
         json(&node, &["ha", "status"]),
-        serde_json::to_value(licraft::calls::AdvisedStatus::new(normal(), Vec::new())).unwrap()
+        serde_json::to_value(calls::AdvisedStatus::new(normal(), Vec::new())).unwrap()
     );
     let line = "secondary-node\tstandby\tslave\tonline\t192.168.1.10\t192.168.1.10:7441\t0.1.0\t2/53CDB68";
     assert_eq!(plain(&node, &["ha", "status"]).lines().nth(1), Some(line));
@@ -932,7 +932,7 @@ fn the_socket_is_private() {
     let mode = std::fs::metadata(node.socket()).unwrap().permissions().mode() & 0o777;
     assert!(mode == 0o600 || mode == 0o660, "{mode:o}");
     let _inside = node.runtime.enter();
-    let taken = licraft::grpc::unix(&node.socket());
+    let taken = grpc::unix(&node.socket());
     assert!(taken.is_err_and(|e| e.to_string().contains("another process answers")));
 }
 

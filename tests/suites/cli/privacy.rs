@@ -2,8 +2,8 @@
 
 use super::fake::Node;
 use super::{stderr, stdout};
-use licraft::ledger::Ledger;
-use licraft::license::{Command, DATA_VERSION};
+use ledger::Ledger;
+use license::{Command, DATA_VERSION};
 
 #[test]
 fn a_user_is_erased_after_a_confirmation() {

@@ -2,15 +2,15 @@
 
 use super::fake::{Node, authority_of, now};
 use super::{licraft, stderr, stdout};
-use licraft::calls::{Peer, Route};
-use licraft::grpc::{channel, serve, tls};
-use licraft::license::{Command, Member, Millis, Outcome};
-use licraft::pki::ca::{Authority, Leaf, Purpose, certificates_pem, csr};
-use licraft::pki::jws::{Algorithm, SigningKey};
-use licraft::pki::{random, tls as pki_tls};
-use licraft::proto::admin::FollowEventsRequest;
-use licraft::proto::admin::events_client::EventsClient;
-use licraft::raft::Ledger;
+use calls::{Peer, Route};
+use grpc::{channel, serve, tls};
+use license::{Command, Member, Millis, Outcome};
+use pki::ca::{Authority, Leaf, Purpose, certificates_pem, csr};
+use pki::jws::{Algorithm, SigningKey};
+use pki::{random, tls as pki_tls};
+use proto::admin::FollowEventsRequest;
+use proto::admin::events_client::EventsClient;
+use raft::Ledger;
 use rustls_pki_types::ServerName;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -55,7 +55,7 @@ impl Site {
             None => members(&common_name(der)),
         };
         let incoming = tls(listener, Arc::new(move || config.clone()), Arc::new(identify), None);
-        node.runtime.spawn(serve(licraft::calls::Service::new(node.parts(route)), incoming, std::future::pending()));
+        node.runtime.spawn(serve(calls::Service::new(node.parts(route)), incoming, std::future::pending()));
         address
     }
 }
@@ -146,8 +146,8 @@ fn a_revoked_identity_ends_at_once_also_on_an_open_connection() {
         channel(address.to_string(), ServerName::try_from("127.0.0.1").unwrap(), Arc::new(tls))
     };
     let ask = || {
-        let mut accounts = licraft::proto::admin::accounts_client::AccountsClient::new(open.clone());
-        node.runtime.block_on(accounts.list(licraft::proto::admin::ListAccountsRequest::default()))
+        let mut accounts = proto::admin::accounts_client::AccountsClient::new(open.clone());
+        node.runtime.block_on(accounts.list(proto::admin::ListAccountsRequest::default()))
     };
     ask().unwrap();
     let follow = FollowEventsRequest::default();
@@ -202,7 +202,7 @@ fn only_certificates_of_the_cluster_for_known_identities_are_accepted() {
     let expires = Millis(now().0 + 200);
     let command = Command::CreateAdminIdentity {
         name: "short".into(),
-        role: licraft::license::Role::ReadOnly,
+        role: license::Role::ReadOnly,
         key_hash: [1; 32],
         expires,
     };
@@ -219,7 +219,7 @@ fn identity_file(node: &Node, name: &str) -> (Vec<Vec<u8>>, zeroize::Zeroizing<V
     use rustls_pki_types::pem::PemObject;
     let pem = std::fs::read(node.dir.path().join(format!("{name}.pem"))).unwrap();
     let key = rustls_pki_types::PrivatePkcs8KeyDer::from_pem_slice(&pem).unwrap();
-    (licraft::pki::ca::certificates_from_pem(&pem).unwrap(), key.secret_pkcs8_der().to_vec().into())
+    (pki::ca::certificates_from_pem(&pem).unwrap(), key.secret_pkcs8_der().to_vec().into())
 }
 
 fn members(name: &str) -> Option<Peer> {
@@ -326,7 +326,7 @@ fn programs_can_ask_whether_a_node_serves_and_which_calls_it_has() {
     use tonic_reflection::pb::v1::server_reflection_response::MessageResponse;
     let node = Node::with_account();
     node.runtime.block_on(async {
-        let socket = licraft::grpc::socket_channel(node.socket());
+        let socket = grpc::socket_channel(node.socket());
         let health = HealthClient::new(socket.clone()).check(HealthCheckRequest::default()).await.unwrap();
         assert_eq!(health.into_inner().status(), ServingStatus::Serving);
         let asked = tonic_reflection::pb::v1::ServerReflectionRequest {
@@ -353,7 +353,7 @@ fn read_only_is_refused_by_every_call_that_does_not_only_read() {
     let (before, mut allowed) = (node.ledger.state(), Vec::new());
     node.runtime.block_on(async {
         let mut grpc = tonic::client::Grpc::new(channel(address.to_string(), "127.0.0.1".try_into().unwrap(), tls));
-        let services = licraft::proto::POOL.services().filter(|service| service.package_name() == "licraft.admin");
+        let services = proto::POOL.services().filter(|service| service.package_name() == "licraft.admin");
         for method in services.flat_map(|service| service.methods().collect::<Vec<_>>()) {
             let name = format!("{}/{}", method.parent_service().name(), method.name());
             let (path, codec) = (format!("/licraft.admin.{name}"), tonic_prost::ProstCodec::<(), ()>::default());

@@ -2,7 +2,7 @@
 
 use super::fake::Node;
 use super::{licraft, stderr, stdout};
-use licraft::calls::ClusterState;
+use calls::ClusterState;
 use std::path::Path;
 
 fn output(line: &str) -> String {

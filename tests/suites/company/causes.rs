@@ -3,7 +3,7 @@
 use super::receivers::{got, works};
 use super::*;
 use http::Method;
-use licraft::license::Millis;
+use license::Millis;
 
 const TAGS: [&str; 3] = ["CAD", "CAM", "FEM"];
 

@@ -2,7 +2,7 @@
 
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{Arg, Command};
-use licraft::config::Config;
+use config::Config;
 use std::os::unix::process::CommandExt;
 use testkit::pins::{Facts, assert_breaks, assert_grows, check};
 

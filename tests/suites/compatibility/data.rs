@@ -1,11 +1,11 @@
 //! Today's program opens what the program of each release has written, shows the same, and goes on with it.
 
 use super::{answers, story};
-use licraft::backup::Backup;
-use licraft::license::{Record, State};
-use licraft::store::{Store, StoreOptions, codec, inspect};
+use backup::Backup;
+use license::{Record, State};
 use std::collections::BTreeMap;
 use std::path::Path;
+use store::{Store, StoreOptions, codec, inspect};
 use testkit::pins::{Facts, NODES, RELEASES, Release, Site, assert_breaks};
 
 /// The folders of central and of the nodes, a backup, files of synchronizations, and some products.
@@ -61,7 +61,7 @@ fn tables(state: &State) -> BTreeMap<u8, Vec<Record>> {
 }
 
 fn central(site: &Site) -> Vec<(&'static str, usize)> {
-    let store = licraft::central::Store::open(&site.path("central")).unwrap();
+    let store = central::Store::open(&site.path("central")).unwrap();
     CENTRAL.split_whitespace().map(|table| (table, store.keys(&[table]).unwrap().len())).collect()
 }
 
@@ -76,7 +76,7 @@ pub fn records(site: &Site) -> Facts {
     for (name, state) in data_nodes.chain([("backup", backup.state)]) {
         assert_eq!(state.check(), [""; 0]);
         for (table, records) in tables(&state) {
-            let hash = hex::encode(&licraft::pki::sha256(&codec::encode(&records).unwrap())[..8]);
+            let hash = hex::encode(&pki::sha256(&codec::encode(&records).unwrap())[..8]);
             facts.insert(format!("{name} table {table:02}: {} records, {hash}", records.len()));
         }
     }

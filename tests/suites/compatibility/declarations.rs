@@ -17,7 +17,7 @@ fn descriptors(pool: &DescriptorPool) -> Facts {
                 None => String::new(),
             };
             facts.insert(format!("{name}: {form}{:?} {} = {}", field.kind(), field.json_name(), field.number()));
-            if licraft::proto::is_required(&field) {
+            if proto::is_required(&field) {
                 facts.insert(format!("{name} needs {}", field.json_name()));
             }
         }
@@ -59,7 +59,7 @@ fn raft(text: &str) -> Facts {
 
 #[test]
 fn grpc_only_grows() {
-    let mut today = descriptors(&licraft::proto::POOL);
+    let mut today = descriptors(&proto::POOL);
     today.extend(raft(&std::fs::read_to_string("proto/raft.proto").unwrap()));
     check("grpc.txt", &today);
 }
@@ -67,9 +67,9 @@ fn grpc_only_grows() {
 #[test]
 fn a_changed_message_is_noticed() {
     use prost_reflect::prost_types::{FieldDescriptorProto, field_descriptor_proto::Type};
-    let before = descriptors(&licraft::proto::POOL);
+    let before = descriptors(&proto::POOL);
     let after = |change: fn(&mut Vec<FieldDescriptorProto>)| {
-        let mut files: Vec<_> = licraft::proto::POOL.file_descriptor_protos().cloned().collect();
+        let mut files: Vec<_> = proto::POOL.file_descriptor_protos().cloned().collect();
         let mut messages = files.iter_mut().flat_map(|file| &mut file.message_type);
         change(&mut messages.find(|message| message.name() == "AccountRef").unwrap().field);
         let mut pool = DescriptorPool::new();

@@ -1,17 +1,15 @@
-//! The public names of the agent for Rust, and what the root crate exports.
+//! The public names of the agent for Rust.
 
-mod api;
-mod callers;
-mod exports;
 mod items;
-mod modules;
-mod normalize;
 
 use items::{describe, implemented, is_public, is_shown};
-use modules::Read;
+
 use std::path::Path;
 use syn::{Item, ItemStruct, UseTree};
 use testkit::pins::{Facts, assert_breaks, assert_grows, check};
+
+/// Reads a source file, so that a test can change the text.
+type Read<'a> = &'a dyn Fn(&Path) -> String;
 
 /// Products write these as literals, so a new field breaks them.
 const LITERALS: [&str; 4] = ["Product", "Now", "LicenseCount", "DeviceMember"];

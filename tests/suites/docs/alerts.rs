@@ -1,8 +1,7 @@
 //! The reference of alerts. A new kind does not compile without its cause.
 
 use super::{code, is_generated, row, table};
-use licraft::license::{self, AlertKind, Millis};
-use licraft::{raft, store};
+use license::{self, AlertKind, Millis};
 
 const INTRODUCTION: &str = "\
 # Alerts

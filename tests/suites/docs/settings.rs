@@ -1,9 +1,9 @@
 //! The reference of the server's settings and of the node file.
 
 use super::{code, is_generated, row, table};
-use licraft::calls::settings::{GROUPS, Input};
-use licraft::config::{Config, NodeRole, VipDriver};
-use licraft::license::Settings;
+use calls::settings::{GROUPS, Input};
+use config::{Config, NodeRole, VipDriver};
+use license::Settings;
 
 const SERVER: &str = "\
 # Settings

@@ -9,27 +9,27 @@ use crate::product::server::{BASE, Site, TOKEN};
 use axum::body::Body;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use http::{Request, StatusCode};
-use licraft::agent::message::{PATHS, REQUEST_TYP};
-use licraft::central::admin::{AdminRequest, Caller, ShopRequest};
-use licraft::central::document::{
+use central::Service;
+use central::admin::{AdminRequest, Caller, ShopRequest};
+use central::import::{Import, Reading};
+use client::message::{PATHS, REQUEST_TYP};
+use documents::{
     Der, Digest, FormerKey, Life, NewKeys, Proof, RegistrationRequest, SignedRequest, SyncRequest, Unverified,
 };
-use licraft::central::import::{Import, Reading};
-use licraft::central::{Service, document};
-use licraft::machine::wall_clock;
-use licraft::net::Peer;
-use licraft::pki::ca::{certificate_key, csr, csr_public_key, uris};
-use licraft::pki::jws::{Algorithm, Header, Jws, SigningKey};
-use licraft::pki::registration::RegistrationCode;
-use licraft::proto::pairing::JoinRequest;
-use licraft::raft::Ledger;
-use licraft::store::read_snapshot;
+use http::{Request, StatusCode};
+use machine::wall_clock;
 use mutate::fuzz;
+use net::Peer;
+use pki::ca::{certificate_key, csr, csr_public_key, uris};
+use pki::jws::{Algorithm, Header, Jws, SigningKey};
+use pki::registration::RegistrationCode;
 use prost::Message;
+use proto::pairing::JoinRequest;
+use raft::Ledger;
 use serde_json::{Value, json};
 use sha2::Digest as _;
 use std::net::Ipv4Addr;
+use store::read_snapshot;
 use tower::ServiceExt;
 
 fn key() -> SigningKey {
@@ -42,7 +42,7 @@ fn the_product_port_answers_every_message() {
     let (site, key) = (Site::new(), key());
     let router = site.routers().product;
     let payload = |members: &Value| {
-        let mut all = json!({"protocol": 1, "nonce": "0123456789abcdef", "time": licraft::machine::wall_clock()().0});
+        let mut all = json!({"protocol": 1, "nonce": "0123456789abcdef", "time": machine::wall_clock()().0});
         all.as_object_mut().unwrap().extend(members.as_object().unwrap().clone());
         all.to_string().into_bytes()
     };
@@ -93,7 +93,7 @@ fn central_reads_every_document() {
     service.admin(&operator, make).unwrap();
 
     let registration = RegistrationRequest {
-        version: document::VERSION,
+        version: documents::VERSION,
         id: "1".into(),
         server: "00ff".into(),
         life: Life { incarnation: 1, since: 1 },
@@ -111,21 +111,21 @@ fn central_reads_every_document() {
     let register = |text: String| {
         let proof = Some(Proof { code: code.name(), mac: Digest(code.key().proof(text.as_bytes())) });
         let request = SignedRequest::new(text, proof, &server, vec![]).unwrap();
-        document::sign::<RegistrationRequest>(&request.payload(), &account, Header::default()).unwrap()
+        documents::sign::<RegistrationRequest>(&request.payload(), &account, Header::default()).unwrap()
     };
-    let answer = service.answer(&register(newer(document::text(&registration)))).unwrap();
-    let response: document::RegistrationResponse = Unverified::parse(&answer).unwrap().claims().unwrap();
+    let answer = service.answer(&register(newer(documents::text(&registration)))).unwrap();
+    let response: documents::RegistrationResponse = Unverified::parse(&answer).unwrap().claims().unwrap();
     let sync = SyncRequest {
         freed_early: Default::default(),
-        version: document::VERSION,
+        version: documents::VERSION,
         server: "00ff".into(),
         life: registration.life,
         account: "A".into(),
         seq: 1,
-        previous: Digest::of(document::text(&response).as_bytes()),
+        previous: Digest::of(documents::text(&response).as_bytes()),
         cut: 1,
         instances: 1,
-        usage: vec![document::TagUsage { tag: "T".into(), in_use: 1, substitution: 0 }],
+        usage: vec![documents::TagUsage { tag: "T".into(), in_use: 1, substitution: 0 }],
         certificate: None,
         closing: false,
         reports: vec![],
@@ -138,11 +138,11 @@ fn central_reads_every_document() {
     };
     let synchronize = |text: String| {
         let request = SignedRequest::new(text, None, &server, vec![]).unwrap();
-        document::sign::<SyncRequest>(&request.payload(), &signer, Header::default()).unwrap()
+        documents::sign::<SyncRequest>(&request.payload(), &signer, Header::default()).unwrap()
     };
     type Sign<'a> = &'a dyn Fn(String) -> Vec<u8>;
     let requests: [(String, Sign<'_>); 2] =
-        [(newer(document::text(&registration)), &register), (newer(document::text(&sync)), &synchronize)];
+        [(newer(documents::text(&registration)), &register), (newer(documents::text(&sync)), &synchronize)];
     fuzz("central", 1_000, |mutator| {
         let (text, sign) = mutator.pick(&requests);
         let signed = match mutator.flip() {
@@ -229,8 +229,8 @@ fn the_readers_take_every_file() {
         let file = mutator.change(file);
         let kept = file.clone();
         let read = move || {
-            let _ = licraft::pki::import::brought(&file, None, "secret", &[], wall_clock()());
-            let _ = (licraft::pki::bundle::private_key(&file, "secret"), licraft::pki::bundle::root(&file));
+            let _ = pki::import::brought(&file, None, "secret", &[], wall_clock()());
+            let _ = (pki::bundle::private_key(&file, "secret"), pki::bundle::root(&file));
             let _ = (Unverified::parse(&file), input::pem::or_text(&file), input::secret::line(&file));
             let text = String::from_utf8_lossy(&file);
             let _ = (input::typed::fingerprints(&text), input::secret::spellings(&text), input::name::same(&text, ""));

@@ -1,7 +1,7 @@
 //! Certificates and keys as OpenSSL and keytool write them.
 
-use licraft::pki::bundle;
-use licraft::pki::import::{Brought, brought};
+use pki::bundle;
+use pki::import::{Brought, brought};
 use std::process::Command;
 
 /// A folder with `root`, `issuing` and `leaf`, each as `.pem` and `.key`. None has an extended key usage.
@@ -48,7 +48,7 @@ impl Files {
     /// Imports what the two scripts print. The second one may be empty.
     fn import(&self, file: &str, key: &str, password: &str) -> Result<Brought, String> {
         let (bytes, key_bytes) = (self.sh(file), (!key.is_empty()).then(|| self.sh(key)));
-        let now = licraft::machine::wall_clock()();
+        let now = machine::wall_clock()();
         brought(&bytes, key_bytes.as_deref(), password, &["lm.example".to_owned()], now)
             .map_err(|error| format!("{file}; {key}: {error}"))
     }
@@ -107,8 +107,8 @@ fn encrypted_keys_open_with_their_password() {
     files.import("cat all.pem", "openssl ec -in leaf.key -outform DER", "").unwrap();
     let usual = format!("openssl req -x509 -newkey rsa:2048 -keyout own.key -passout pass:secret {SERVER}");
     let own = files.import(&usual, "cat own.key", "secret").unwrap();
-    let identity = licraft::pki::tls::Identity { chain: own.chain, key_pkcs8: own.key_pkcs8 };
-    licraft::pki::tls::server_config(&identity, &[b"h2"]).unwrap();
+    let identity = pki::tls::Identity { chain: own.chain, key_pkcs8: own.key_pkcs8 };
+    pki::tls::server_config(&identity, &[b"h2"]).unwrap();
 }
 
 #[test]

@@ -4,11 +4,11 @@ use super::certificates::{Files, PKCS7};
 use super::resave::powershell;
 use crate::cli::fake::Node;
 use crate::cli::{licraft, stderr, stdout};
-use licraft::backup::Backup;
-use licraft::license::Command;
-use licraft::pki::ca::fingerprint;
-use licraft::pki::passwords::Passwords;
-use licraft::raft::Ledger;
+use backup::Backup;
+use license::Command;
+use pki::ca::fingerprint;
+use pki::passwords::Passwords;
+use raft::Ledger;
 
 fn file(node: &Node, name: &str, content: impl AsRef<[u8]>) -> String {
     let path = node.dir.path().join(name);

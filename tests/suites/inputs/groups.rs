@@ -2,8 +2,8 @@
 
 use crate::cli::fake::Node;
 use crate::cli::{stderr, stdout};
-use licraft::license::{Command, DATA_VERSION};
-use licraft::raft::Ledger;
+use license::{Command, DATA_VERSION};
+use raft::Ledger;
 
 #[test]
 fn a_rule_file_keeps_the_members_that_it_does_not_own() {

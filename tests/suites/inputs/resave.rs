@@ -1,10 +1,10 @@
 //! Any ordinary way to save an input again gives the clean result, or an error that names the cause.
 
 use super::certificates::Files;
-use licraft::central::document::{Digest, SyncResponse, Unverified};
-use licraft::config::Config;
-use licraft::pki::bundle;
-use licraft::pki::registration::RegistrationCode;
+use config::Config;
+use documents::{Digest, SyncResponse, Unverified};
+use pki::bundle;
+use pki::registration::RegistrationCode;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
@@ -103,7 +103,7 @@ fn any_resaved_input_gives_the_clean_result_or_the_cause() {
 
         assert_eq!(RegistrationCode::parse(&editor.paste(&code.to_string().to_lowercase())).unwrap(), code);
         assert_eq!(input::typed::token(&editor.paste(token)), token);
-        let shown = format!("SHA256:{}", licraft::pki::ca::fingerprint(&chain[0]));
+        let shown = format!("SHA256:{}", pki::ca::fingerprint(&chain[0]));
         assert_eq!(editor.paste(&shown).parse::<Digest>(), Ok(Digest::of(&chain[0])));
     }
 }

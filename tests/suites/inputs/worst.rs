@@ -4,14 +4,14 @@
 mod audit_log;
 mod workbooks;
 
+use backup::{Backup, CentralBackup};
+use central::Service;
+use central::admin::{Caller, ShopRequest};
+use central::import::{Import, Reading};
+use documents::{Der, Unverified};
 use fixtures::memory::{Counting, peak_of};
-use licraft::backup::{Backup, CentralBackup};
-use licraft::central::admin::{Caller, ShopRequest};
-use licraft::central::document::{Der, Unverified};
-use licraft::central::import::{Import, Reading};
-use licraft::central::{Service, document};
-use licraft::license::MemberKind;
-use licraft::machine::wall_clock;
+use license::MemberKind;
+use machine::wall_clock;
 use rules::{MAX_FILE, RuleFile, flexnet, members};
 
 #[global_allocator]
@@ -99,7 +99,7 @@ fn order_sheets_are_rejected_within_the_cap() {
     for (start, part, cause) in
         [("Customer,License\nA", ",", "16384 cells"), ("ID  REFERENCE\n", "a  b\n", "100000 rows")]
     {
-        let response = capped(&filled(start, part, document::MAX_DOCUMENT_BYTES), |text| {
+        let response = capped(&filled(start, part, documents::MAX_DOCUMENT_BYTES), |text| {
             let import = Import { file: Der(text.into()), reading: Reading::default(), dry_run: true };
             central.admin(&operator, ShopRequest::Import(import).into()).unwrap()
         });
@@ -110,15 +110,15 @@ fn order_sheets_are_rejected_within_the_cap() {
 #[test]
 fn documents_certificates_and_configuration_files_are_rejected_within_the_cap() {
     for (start, part) in [("{\"a\":[", "1,"), ("", "["), ("{", "\n")] {
-        let file = filled(start, part, document::MAX_DOCUMENT_BYTES);
+        let file = filled(start, part, documents::MAX_DOCUMENT_BYTES);
         assert!(capped(&file, |text| Unverified::parse(text.as_bytes())).is_err());
     }
     for part in ["--BEGIN A-QQ==--END", "--BEGIN", "\\n"] {
         let file = filled("", part, input::pem::MAX_FILE);
-        assert!(capped(&file, |text| licraft::pki::bundle::root(text.as_bytes())).is_err());
+        assert!(capped(&file, |text| pki::bundle::root(text.as_bytes())).is_err());
     }
     for (start, part) in [("a = [", "{a.a=1},"), ("a = ", "[")] {
-        assert!(capped(&filled(start, part, 64 << 10), licraft::config::Config::parse).is_err());
+        assert!(capped(&filled(start, part, 64 << 10), config::Config::parse).is_err());
     }
 }
 

@@ -166,7 +166,7 @@ fn centrals_folder_opens_once_with_all_records_and_its_old_store_is_kept() {
     site.json("central --dir central audit verify");
     let kept: Vec<_> = fs::read_dir(site.path("central/set-aside")).unwrap().map(|kept| kept.unwrap().path()).collect();
     assert_eq!(kept.len(), 1, "{kept:?}");
-    let meta = licraft::central::Store::open(&kept[0]).unwrap().bytes("meta").unwrap().unwrap();
+    let meta = central::Store::open(&kept[0]).unwrap().bytes("meta").unwrap().unwrap();
     assert!(!String::from_utf8(meta).unwrap().contains("copy"), "it is the old store");
 
     let central = site.central();

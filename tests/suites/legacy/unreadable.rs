@@ -1,7 +1,7 @@
 //! Data that cannot be read is named for what it is: older, newer or damaged.
 
 use super::site::Site;
-use licraft::central::{Batch, Store};
+use central::{Batch, Store};
 use std::fs;
 
 /// Checks that an error has exactly these of the three words.

@@ -67,7 +67,7 @@ fn accounts_work_with_files_only_and_the_active_node_may_change_in_between() {
     export(SECONDARY, "same");
     assert_eq!(std::fs::read(file("first")).unwrap(), std::fs::read(file("same")).unwrap(), "another request");
     entitle("7");
-    let next_year = licraft::machine::now().plus(365 * licraft::license::Millis::DAY).day();
+    let next_year = machine::now().plus(365 * license::Millis::DAY).day();
     let order = ["central", "order", "add", "--license", "BASE=3", "--first-day", &next_year, "--days", "1", "--yes"];
     vendor.run(&[&order[..], &bound].concat());
     vendor.answer(&file("first"), &file("answer"));

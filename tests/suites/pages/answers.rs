@@ -287,7 +287,7 @@ async fn the_address_of_a_form_leads_to_a_page() {
 async fn all_instances_that_match_are_removed_unless_the_list_has_changed() {
     let scene = Scene::new().await;
     let register = |n: u128| {
-        let (serial, key_hash) = (n.to_be_bytes(), licraft::pki::sha256(&n.to_be_bytes()));
+        let (serial, key_hash) = (n.to_be_bytes(), pki::sha256(&n.to_be_bytes()));
         scene.gui.done(Command::Register {
             token_hash: [4; 32],
             udi: Udi::new("PHONE", n.to_string()),

@@ -6,8 +6,8 @@ use super::*;
 use filled::{MARK, Rows, filled};
 use futures::future::join_all;
 use http::header::{AUTHORIZATION, ETAG, IF_NONE_MATCH};
-use licraft::proto::admin::{self, CreateApiClientRequest};
-use licraft::rest::RestContext;
+use proto::admin::{self, CreateApiClientRequest};
+use rest::RestContext;
 use std::io::BufRead;
 use web::export::MAX_EXPORTS;
 
@@ -20,7 +20,7 @@ struct Server {
     cookie: String,
     token: String,
     dir: tempfile::TempDir,
-    _socket: licraft::grpc::SocketFile,
+    _socket: grpc::SocketFile,
 }
 
 impl Server {
@@ -33,7 +33,7 @@ impl Server {
         let service = gui.service.clone();
         let context =
             RestContext { service: service.clone(), clock: Arc::new(move || now), serving: Arc::new(|| true) };
-        gui.router = gui.router.merge(licraft::rest::router(context));
+        gui.router = gui.router.merge(rest::router(context));
         gui.done(Command::CreateUser { user: user("reader", false) });
 
         let role = admin::Role::SystemAdministrator.into();
@@ -48,8 +48,8 @@ impl Server {
         let token = issued["access_token"].as_str().unwrap().to_owned();
 
         let dir = tempfile::tempdir().unwrap();
-        let (incoming, socket) = licraft::grpc::unix(&dir.path().join("admin.sock")).unwrap();
-        tokio::spawn(licraft::grpc::serve(service, incoming, std::future::pending()));
+        let (incoming, socket) = grpc::unix(&dir.path().join("admin.sock")).unwrap();
+        tokio::spawn(grpc::serve(service, incoming, std::future::pending()));
         Self { cookie: gui.sign_in("reader", PASSWORD).await, gui, token, dir, _socket: socket }
     }
 
@@ -82,7 +82,7 @@ impl Server {
 
     /// The output of the real binary.
     async fn run(&self, command: &str) -> std::fs::File {
-        let path = self.dir.path().join(hex::encode(licraft::pki::random::bytes::<8>()));
+        let path = self.dir.path().join(hex::encode(pki::random::bytes::<8>()));
         let mut licraft = tokio::process::Command::new(env!("CARGO_BIN_EXE_licraft"));
         licraft.arg("--socket").arg(self.dir.path().join("admin.sock")).args(command.split(' '));
         let status = licraft.stdout(std::fs::File::create(&path).unwrap()).status().await.unwrap();

@@ -638,7 +638,7 @@ async fn a_forged_response_of_central_does_not_reveal_which_accounts_exist() {
 
 #[tokio::test]
 async fn a_seat_is_listed_with_its_holder_and_its_hours_and_can_be_freed() {
-    use licraft::license::{Policy, Sender};
+    use license::{Policy, Sender};
     let gui = Gui::new();
     gui.fill("TEST");
     let state = gui.ledger.state();

@@ -26,32 +26,32 @@ mod vendors;
 use argon2::{Algorithm, Argon2, Params, PasswordHasher, Version};
 use axum::Router;
 use axum::body::Body;
+use backup::{Backup, Manifest};
+use calls::*;
 use http::header::{CONTENT_SECURITY_POLICY, COOKIE, HOST, LOCATION, ORIGIN, RETRY_AFTER, SET_COOKIE};
 use http::{Request, Response, StatusCode};
 use http_body_util::BodyExt;
-use licraft::backup::{Backup, Manifest};
-use licraft::calls::*;
-use licraft::central::Asked;
-use licraft::ledger::{Ledger, MemoryLedger};
-use licraft::license::*;
-use licraft::listing::Lists;
-use licraft::machine::{Host, Resources};
-use licraft::net::{AdminError, Kind, Peer};
-use licraft::pages::{PagesContext, router};
-use licraft::pki::ca::Authority;
-use licraft::pki::passwords;
-use licraft::pki::seal::Sealer;
-use licraft::pki::totp::Seed;
-use licraft::proto::admin::{
+use ledger::{Ledger, MemoryLedger};
+use license::*;
+use listing::Lists;
+use machine::{Host, Resources};
+use net::{AdminError, Kind, Peer};
+use pages::{PagesContext, router};
+use pki::ca::Authority;
+use pki::passwords;
+use pki::seal::Sealer;
+use pki::totp::Seed;
+use proto::admin::{
     Check, DrillReport, FenceDrillReport, InitializeReply, PairingCode, PromoteRequest, PromotionStakes,
     ProvisionRequest, SetAside, SwitchoverReport, SwitchoverRequest,
 };
-use licraft::store::{LeaderId, LogId};
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
+use store::{LeaderId, LogId};
 use tower::ServiceExt;
+use upstream::Asked;
 
 const PASSWORD: &str = "four unrelated words";
 const NOW: Millis = Millis(1_795_400_000_000);
@@ -203,11 +203,7 @@ impl ClusterControl for Cluster {
     async fn take_sealing_key(&self, _: &[u8]) -> Result<Digest32, AdminError> {
         not_asked()
     }
-    async fn certify_node(
-        &self,
-        _: &str,
-        _: &licraft::proto::admin::CertifyNodeRequest,
-    ) -> Result<Vec<u8>, AdminError> {
+    async fn certify_node(&self, _: &str, _: &proto::admin::CertifyNodeRequest) -> Result<Vec<u8>, AdminError> {
         not_asked()
     }
     async fn backup(&self) -> Result<Backup, AdminError> {
@@ -1247,10 +1243,10 @@ async fn the_high_availability_page_has_the_texts_that_operators_search_for() {
     all_well.says("secondary-node is in sync and safe to promote.");
 
     let upgrading = page(&|s| {
-        let next = licraft::machine::Installed { version: "0.2.0".into(), needs_restart: true, ..Default::default() };
+        let next = machine::Installed { version: "0.2.0".into(), needs_restart: true, ..Default::default() };
         (s.nodes[1].commit, s.nodes[1].installed) = (Some("0123456789".into()), Some(next));
         let waits_for = vec![s.nodes[1].name.clone()];
-        s.upgrade = Some(licraft::calls::Upgrade { data_version: 4, new_data_version: 5, waits_for, finishes: None });
+        s.upgrade = Some(calls::Upgrade { data_version: 4, new_data_version: 5, waits_for, finishes: None });
     })
     .await;
     upgrading.says("Current Version 0.1.0 (0123456) Installed Version 0.2.0, not started yet");

@@ -3,8 +3,8 @@
 use super::backups::Field;
 use super::*;
 use http::header::CONTENT_DISPOSITION;
-use licraft::pki::ca::{certificate_key, certificates_from_pem, key_from_pem};
-use licraft::pki::jws::SigningKey;
+use pki::ca::{certificate_key, certificates_from_pem, key_from_pem};
+use pki::jws::SigningKey;
 use std::io::Write;
 use std::process::Command as Process;
 use std::time::{Duration, Instant};

@@ -1,12 +1,12 @@
 //! The life of an agent: lost answers, restarts, failovers and impostors.
 
 use super::server::{BASE, Fault, LIFECYCLE, Node, Site, TOKEN};
-use licraft::agent::message::LicenseCount;
-use licraft::agent::{Agent, AgentError, Client, Product, RootPin, Settings, Setup, Status};
-use licraft::license::{Command, Millis, Outcome};
-use licraft::pki::ca::Authority;
-use licraft::product::Serving;
-use licraft::raft::Ledger;
+use client::message::LicenseCount;
+use client::{Agent, AgentError, Client, Product, RootPin, Settings, Setup, Status};
+use license::{Command, Millis, Outcome};
+use pki::ca::Authority;
+use product::Serving;
+use raft::Ledger;
 use std::path::Path;
 use std::time::Duration;
 use tempfile::TempDir;
@@ -222,8 +222,8 @@ async fn a_removed_instance_learns_of_its_removal_from_a_signed_answer() {
     let site = Site::new();
     let node = site.serve().await;
     let (_dir, mut agent) = registered(&site, &[&node]).await;
-    let instance = licraft::license::InstanceId(agent.status().instance.unwrap().parse().unwrap());
-    site.ledger.apply(licraft::license::Command::RemoveInstance { instance });
+    let instance = license::InstanceId(agent.status().instance.unwrap().parse().unwrap());
+    site.ledger.apply(license::Command::RemoveInstance { instance });
     let error = agent.request(want(&[(BASE, 1)])).await.unwrap_err();
     assert!(error.refused_as("instance-unknown"), "{error}");
     assert!(agent.status().registration.starts_with("Unregistered"));
@@ -281,8 +281,8 @@ async fn products_that_a_restored_server_does_not_know_return_with_their_certifi
     // A removed instance cannot return, not even with a copy of its old certificate. The same is true for one that the
     // restored server always knew.
     for agent in [&mut second, &mut first] {
-        let instance = licraft::license::InstanceId(agent.status().instance.unwrap().parse().unwrap());
-        site.ledger.apply(licraft::license::Command::RemoveInstance { instance });
+        let instance = license::InstanceId(agent.status().instance.unwrap().parse().unwrap());
+        site.ledger.apply(license::Command::RemoveInstance { instance });
         let error = agent.renew().await.unwrap_err();
         assert!(error.refused_as("instance-unknown"), "{error}");
         assert!(agent.status().registration.starts_with("Unregistered"));
@@ -352,7 +352,7 @@ async fn only_the_pinned_root_is_trusted() {
     let node = site.serve().await;
     let stranger = Authority::self_signed("Vendor Root", 100, Millis(super::client::now())).unwrap();
     let other = stranger.cert_der().to_vec();
-    let hash = licraft::pki::sha256(&other);
+    let hash = pki::sha256(&other);
     for pin in [RootPin::Certificate(other), RootPin::Fingerprint(hash)] {
         let dir = tempfile::tempdir().unwrap();
         let wrong = Settings { root: Some(pin), ..settings(&site, &[&node]) };
@@ -369,7 +369,7 @@ async fn only_the_pinned_root_is_trusted() {
     };
     forget();
     // The correct fingerprint works. So does trust on first use, which then refuses the server of another vendor.
-    let text = licraft::pki::ca::fingerprint(&site.root_der);
+    let text = pki::ca::fingerprint(&site.root_der);
     let right = RootPin::from_fingerprint(&text).unwrap();
     let dir = tempfile::tempdir().unwrap();
     let mut agent = open(dir.path(), Settings { root: Some(right), ..settings(&site, &[&node]) });

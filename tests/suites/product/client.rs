@@ -3,10 +3,10 @@
 use super::server::{Node, TOKEN};
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD as B64};
-use licraft::agent::message::REQUEST_TYP;
-use licraft::pki::ca::{certificate_key, certificates_from_pem, csr};
-use licraft::pki::jws::{Header, Jws, SigningKey};
-use licraft::pki::sha256;
+use client::message::REQUEST_TYP;
+use pki::ca::{certificate_key, certificates_from_pem, csr};
+use pki::jws::{Header, Jws, SigningKey};
+use pki::sha256;
 use serde_json::{Value, json};
 use std::path::Path;
 
@@ -98,7 +98,7 @@ pub fn http_client(ca_pem: &str) -> reqwest::Client {
 
 fn builder(ca_pem: &str) -> reqwest::ClientBuilder {
     let roots = certificates_from_pem(ca_pem.as_bytes()).unwrap();
-    let tls = licraft::pki::tls::client_config(roots.iter().map(Vec::as_slice)).unwrap();
+    let tls = pki::tls::client_config(roots.iter().map(Vec::as_slice)).unwrap();
     reqwest::Client::builder().tls_backend_preconfigured(tls).no_proxy()
 }
 
@@ -146,11 +146,11 @@ pub fn sign(key: &SigningKey, kid: Option<&str>, payload: &[u8]) -> Jws {
 }
 
 pub fn now() -> u64 {
-    licraft::machine::wall_clock()().0
+    machine::wall_clock()().0
 }
 
 fn nonce() -> String {
-    hex::encode(licraft::pki::random::bytes::<12>())
+    hex::encode(pki::random::bytes::<12>())
 }
 
 /// A register request of the device `sn`.

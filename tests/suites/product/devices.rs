@@ -2,10 +2,10 @@
 
 use super::client::{Client, authorize, now, register};
 use super::server::{BASE, Site, TOKEN};
-use licraft::license::{Command, IdCertificate, Udi};
-use licraft::pki::jws::{Algorithm, SigningKey};
-use licraft::pki::sha256;
-use licraft::raft::Ledger;
+use license::{Command, IdCertificate, Udi};
+use pki::jws::{Algorithm, SigningKey};
+use pki::sha256;
+use raft::Ledger;
 use serde_json::json;
 
 #[tokio::test]

@@ -2,13 +2,13 @@
 
 use super::client::{Answer, Client, authorize, now, numbered, register, sign};
 use super::server::{BASE, Fault, LIFECYCLE, SECRET, Site, TOKEN};
+use client::message::MAX_BODY;
 use http::Method;
-use licraft::agent::message::MAX_BODY;
-use licraft::license::{Command, Millis};
-use licraft::pki::ca::Authority;
-use licraft::pki::jws::{Algorithm, Header, Jws, SigningKey};
-use licraft::product::Serving;
-use licraft::raft::Ledger;
+use license::{Command, Millis};
+use pki::ca::Authority;
+use pki::jws::{Algorithm, Header, Jws, SigningKey};
+use product::Serving;
+use raft::Ledger;
 use serde_json::json;
 
 fn key() -> SigningKey {
@@ -106,7 +106,7 @@ async fn registrations_that_are_refused() {
     site.add_token(site.va, "short-lived", 0, 1, false);
     site.add_token(site.va, "once", 1, 30, false);
     site.add_token(site.va, "withdrawn", 0, 30, false);
-    let hash = licraft::product::token_hash("withdrawn");
+    let hash = product::token_hash("withdrawn");
     let token = site.ledger.state().token_by_hash(&hash).unwrap().id;
     site.ledger.apply(Command::RevokeToken { token });
     let node = site.serve().await;
@@ -167,15 +167,15 @@ async fn an_account_that_central_has_not_certified_cannot_answer_yet() {
     // product receives a clear answer.
     let command = Command::CreateToken {
         va,
-        hash: licraft::product::token_hash("early"),
-        sealed: licraft::license::Sealed(vec![0; 40]),
+        hash: product::token_hash("early"),
+        sealed: license::Sealed(vec![0; 40]),
         description: String::new(),
         expires_days: 30,
         max_uses: 0,
         export_controlled: false,
         replaces: None,
     };
-    let made = matches!(site.ledger.apply(command), licraft::license::Outcome::Created(_));
+    let made = matches!(site.ledger.apply(command), license::Outcome::Created(_));
     let node = site.serve().await;
     let client = Client::new(&node);
     let device = key();
@@ -275,13 +275,13 @@ async fn an_unknown_instance_receives_a_signed_answer_only_if_it_names_the_signe
 
     // The command for this check changes nothing, not even for an existing instance without requests.
     let look = Command::Numbered {
-        instance: licraft::license::InstanceId(id.parse().unwrap()),
+        instance: license::InstanceId(id.parse().unwrap()),
         number: 0,
         digest: [0; 32],
-        action: licraft::license::InstanceAction::RenewAuthorization,
+        action: license::InstanceAction::RenewAuthorization,
         sender: Default::default(),
     };
-    assert!(matches!(site.ledger.apply(look), licraft::license::Outcome::Refused(_)));
+    assert!(matches!(site.ledger.apply(look), license::Outcome::Refused(_)));
     assert_eq!(site.records(), before);
     node.stop().await;
 }

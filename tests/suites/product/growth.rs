@@ -2,7 +2,7 @@
 
 use super::client::{Client, authorize, register};
 use super::server::{BASE, Site};
-use licraft::pki::jws::{Algorithm, SigningKey};
+use pki::jws::{Algorithm, SigningKey};
 use serde_json::json;
 
 #[tokio::test]

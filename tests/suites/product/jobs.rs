@@ -5,9 +5,9 @@ use super::server::{BASE, Fault, Site};
 use aws_lc_rs::hmac;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as B64;
-use licraft::license::{Command, GroupId, MemberKind, Outcome, OverUse, Policy, RuleKind, RuleTarget, SeatRule};
-use licraft::pki::jws::{Algorithm, SigningKey};
-use licraft::raft::Ledger;
+use license::{Command, GroupId, MemberKind, Outcome, OverUse, Policy, RuleKind, RuleTarget, SeatRule};
+use pki::jws::{Algorithm, SigningKey};
+use raft::Ledger;
 use serde_json::{Value, json};
 use std::sync::atomic::Ordering::SeqCst;
 

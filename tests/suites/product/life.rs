@@ -3,10 +3,10 @@
 use super::agent::{open, product, registered, reopen, settings, want};
 use super::proxy::{agent as command, stderr};
 use super::server::{BASE, Fault, LIFECYCLE, Node, Site, TOKEN};
-use licraft::agent::{Agent, AgentError, DeviceMember, Product, Settings, Status};
-use licraft::license::{CERTIFICATE_BACKDATE, Command, InstanceId, Millis, Outcome, VirtualAccountId};
-use licraft::product::Serving;
-use licraft::raft::Ledger;
+use client::{Agent, AgentError, DeviceMember, Product, Settings, Status};
+use license::{CERTIFICATE_BACKDATE, Command, InstanceId, Millis, Outcome, VirtualAccountId};
+use product::Serving;
+use raft::Ledger;
 use std::time::Duration;
 use testkit::proxy::Proxy;
 use tokio_util::sync::CancellationToken;
@@ -306,8 +306,8 @@ async fn a_readmitted_product_keeps_the_user_and_group_of_a_token_from_after_the
     let group = Command::ChangeGroup { va: site.va, name: name.into(), add: vec![], remove: vec![], replace: false };
     let Outcome::Created(group) = site.ledger.apply(group) else { panic!("no group") };
     let token = "a-token-of-the-design-team";
-    let command = Box::new(fixtures::rig::create_token(site.va, licraft::product::token_hash(token), 30, 0, false));
-    let group = Some(licraft::license::GroupId(group));
+    let command = Box::new(fixtures::rig::create_token(site.va, product::token_hash(token), 30, 0, false));
+    let group = Some(license::GroupId(group));
     site.ledger.apply(Command::WithHolder { user: "CORP\\ann".into(), group, command });
     let dir = tempfile::tempdir().unwrap();
     let mut agent = as_(&site, &node, dir.path(), product("SN1"));
@@ -391,7 +391,7 @@ async fn the_command_registers_for_a_cluster_privately_and_by_force() {
     let dir = tempfile::tempdir().unwrap();
     let file = |name: &str| dir.path().join(name).to_str().unwrap().to_owned();
     std::fs::write(file("ca.pem"), site.ca_pem()).unwrap();
-    std::fs::write(file("root.pem"), licraft::pki::ca::certificates_pem([&site.root_der[..]])).unwrap();
+    std::fs::write(file("root.pem"), pki::ca::certificates_pem([&site.root_der[..]])).unwrap();
     let (state, ca, root, url) = (file("state"), file("ca.pem"), file("root.pem"), node.url().to_string());
     let (proxy_url, device) = (proxy.url(), "ROUTER:SN2=hidden-2");
     let common = ["register", "--dir", &state, "--url", &url, "--ca", &ca, "--root", &root, "--token", TOKEN];

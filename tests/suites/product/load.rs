@@ -1,8 +1,8 @@
 //! The load generator sends real requests, and its counts are exact.
 
 use super::server::{BASE, Fault, LIFECYCLE, Node, Site, TOKEN};
-use licraft::agent::RootPin;
-use licraft::agent::message::LicenseCount;
+use client::RootPin;
+use client::message::LicenseCount;
 use licraft::simulate::{Load, Work, run};
 use std::time::Duration;
 

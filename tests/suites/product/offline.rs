@@ -5,11 +5,11 @@ use super::client::{Client, authorize, now, register};
 use super::server::{BASE, Site, TOKEN, TestClock};
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD as B64};
-use licraft::agent::{Agent, AgentError, Settings};
-use licraft::license::{Command, InstanceId, Millis};
-use licraft::pki::ca::certificate_key;
-use licraft::pki::jws::{Algorithm, SigningKey};
-use licraft::pki::sha256;
+use client::{Agent, AgentError, Settings};
+use license::{Command, InstanceId, Millis};
+use pki::ca::certificate_key;
+use pki::jws::{Algorithm, SigningKey};
+use pki::sha256;
 use serde_json::json;
 
 /// What one QR code can hold.
@@ -32,9 +32,9 @@ async fn a_product_with_a_wrong_clock_never_uses_by_files_what_the_server_counts
     let (site, dir, clock) = (Site::new(), tempfile::tempdir().unwrap(), TestClock::default());
     clock.back(3_650 * Millis::DAY);
     let read = clock.product();
-    let clocks = Box::new(move || licraft::agent::Now { uptime: read().wall, ..read() });
+    let clocks = Box::new(move || client::Now { uptime: read().wall, ..read() });
     let mut agent = Agent::from(
-        licraft::agent::Client::open_with_clock(dir.path(), Settings::default(), Some(product("SN1")), clocks).unwrap(),
+        client::Client::open_with_clock(dir.path(), Settings::default(), Some(product("SN1")), clocks).unwrap(),
     );
     let answer = async |file: &[u8]| site.files().answer(file).await.unwrap().document.into_bytes();
     let wait = |days| {

@@ -4,10 +4,10 @@ use super::client::{Client, authorize, numbered, register, register_after, sign}
 use super::server::{BASE, Fault, LIFECYCLE, Site};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use licraft::license::Millis;
-use licraft::pki::ca::{certificate_key, csr};
-use licraft::pki::chain::{Use, verify};
-use licraft::pki::jws::{Algorithm, SigningKey};
+use license::Millis;
+use pki::ca::{certificate_key, csr};
+use pki::chain::{Use, verify};
+use pki::jws::{Algorithm, SigningKey};
 use serde_json::{Value, json};
 
 fn certificate(value: &Value) -> Vec<u8> {

@@ -24,7 +24,7 @@ pub async fn agent(args: &[&str]) -> Output {
 async fn register(site: &Site, dir: &Path, proxy: Option<&str>, seconds: &str) -> Output {
     let (ca, root, state) = (dir.join("ca.pem"), dir.join("root.pem"), dir.join("state"));
     std::fs::write(&ca, site.ca_pem()).unwrap();
-    std::fs::write(&root, licraft::pki::ca::certificates_pem([&site.root_der[..]])).unwrap();
+    std::fs::write(&root, pki::ca::certificates_pem([&site.root_der[..]])).unwrap();
     let url = format!("https://{HOST}/SmartTransport");
     let [ca, root, state] = [&ca, &root, &state].map(|p| p.to_str().unwrap());
     let mut args = vec!["register", "--dir", state, "--url", &url, "--ca", ca, "--root", root, "--token", TOKEN];

@@ -6,11 +6,11 @@ use super::server::{BASE, Fault, LIFECYCLE, Node, Site, TOKEN};
 use aws_lc_rs::hmac;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as B64;
-use licraft::agent::{Agent, AgentError};
-use licraft::license::{AlertKind, Command, Copies, InstanceId, Millis, OverUse, Policy};
-use licraft::pki::jws::{Algorithm, SigningKey};
-use licraft::product::Serving;
-use licraft::raft::Ledger;
+use client::{Agent, AgentError};
+use license::{AlertKind, Command, Copies, InstanceId, Millis, OverUse, Policy};
+use pki::jws::{Algorithm, SigningKey};
+use product::Serving;
+use raft::Ledger;
 use serde_json::{Value, json};
 use std::time::{Duration, Instant};
 use tempfile::TempDir;
@@ -58,7 +58,7 @@ async fn a_denial_says_that_the_term_has_expired() {
     let (site, node) = two_seats(60).await;
     site.change_base(|base| {
         base.policy = Policy { over_use: OverUse::Refuse, grace_days: Some(0), ..Policy::default() };
-        base.terms[0].end = Some(Millis(licraft::machine::now().0 - Millis::DAY));
+        base.terms[0].end = Some(Millis(machine::now().0 - Millis::DAY));
     });
     let (_dir, agent) = asking(&site, &node, "late").await;
     let mut denial = agent.status().refused.remove(0);
@@ -120,7 +120,7 @@ async fn a_seat_that_is_being_freed_is_not_renewed() {
     let (site, node) = two_seats(5).await;
     // The clock of this product stands still, so it renews too late.
     let (_dir, agent) = asking(&site, &node, "A").await;
-    let then = licraft::agent::now();
+    let then = client::now();
     let mut agent = agent.with_clock(Box::new(move || then)).with_patience(Duration::ZERO);
     let held = site.ledger.observer.hold.write().await;
     tokio::time::timeout(Duration::from_secs(60), site.ledger.observer.held.notified()).await.unwrap();

@@ -1,22 +1,22 @@
 //! A license server in memory: one state, faults on request, real TLS on loopback.
 
 use conformance::server::{authority, leaf, restored};
-use licraft::license::{
+use license::{
     AccountId, AccountKeys, AccountRequest, Command, Entitlement, Millis, Outcome, Record, RecordKey, Request, Role,
     Sealed, State, User, VirtualAccountId,
 };
-use licraft::machine::Clock;
-use licraft::net::{Limits, serve_tls};
-use licraft::pki::ca::{Authority, Leaf, Purpose, certificates_pem, csr};
-use licraft::pki::jws::{Algorithm, SigningKey};
-use licraft::pki::seal::Sealer;
-use licraft::pki::tls::{Identity, ServerTls};
+use machine::Clock;
+use net::{Limits, serve_tls};
+use pki::ca::{Authority, Leaf, Purpose, certificates_pem, csr};
+use pki::jws::{Algorithm, SigningKey};
+use pki::seal::Sealer;
+use pki::tls::{Identity, ServerTls};
 
-use licraft::ledger::{self, Ledger, MemoryLedger, Observer, ProposeError};
-use licraft::product::{ProductContext, Routers, Serving, ServingGuard, routers, token_hash};
-use licraft::telemetry::Metrics;
+use ledger::{self, Ledger, MemoryLedger, Observer, ProposeError};
+use product::{ProductContext, Routers, Serving, ServingGuard, routers, token_hash};
 use std::sync::atomic::{AtomicI64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
+use telemetry::Metrics;
 use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
@@ -103,13 +103,13 @@ impl TestClock {
     }
 
     /// The same as the wall clock of a product.
-    pub fn product(&self) -> licraft::agent::Clock {
+    pub fn product(&self) -> client::Clock {
         let wall = self.clock();
-        Box::new(move || licraft::agent::Now { wall: wall().0, ..licraft::agent::now() })
+        Box::new(move || client::Now { wall: wall().0, ..client::now() })
     }
 
     pub fn clock(&self) -> Clock {
-        let (offset, real) = (Arc::clone(&self.0), licraft::machine::wall_clock());
+        let (offset, real) = (Arc::clone(&self.0), machine::wall_clock());
         Arc::new(move || Millis(real().0.checked_add_signed(offset.load(Ordering::SeqCst)).unwrap()))
     }
 }
@@ -140,7 +140,7 @@ impl Site {
         let ledger = MemoryLedger::new(clock.clock(), Checker::default());
         let administrator = User::new("admin".into(), Role::SystemAdministrator, Sealed(vec![1]), false);
         assert_eq!(ledger.apply(Command::Initialize { server_uid: "00".repeat(16), administrator }), Outcome::Done);
-        ledger.apply(Command::UseDataVersion { version: licraft::license::DATA_VERSION });
+        ledger.apply(Command::UseDataVersion { version: license::DATA_VERSION });
         let sealer = Sealer::generate();
         let tls_ca = Authority::self_signed("Cluster CA", 3_650, now).unwrap();
         let root = Authority::self_signed("Vendor Root", 7_300, now).unwrap();
@@ -225,7 +225,7 @@ impl Site {
     }
 
     /// The vendor sets the policy of BASE.
-    pub fn set_policy(&self, policy: licraft::license::Policy) {
+    pub fn set_policy(&self, policy: license::Policy) {
         self.change_base(|base| base.policy = policy);
     }
 
@@ -274,8 +274,8 @@ impl Site {
         }
     }
 
-    pub fn files(&self) -> licraft::product::Files {
-        licraft::product::Files::new(self.context(Arc::new(Guard(Mutex::new(Serving::Active)))), "admin", None)
+    pub fn files(&self) -> product::Files {
+        product::Files::new(self.context(Arc::new(Guard(Mutex::new(Serving::Active)))), "admin", None)
     }
 
     /// The routers of a node that serves.
@@ -314,7 +314,7 @@ impl Site {
 }
 
 fn entitlements(now: Millis) -> Vec<Entitlement> {
-    use licraft::license::{Billing, Term};
+    use license::{Billing, Term};
     let entitlement = |tag: &str, name: &str, purchased: u64, export_controlled| {
         let term = Term { quantity: purchased, start: now, end: None, billing: Billing::Prepaid, series: 0 };
         let terms = if purchased > 0 { vec![term] } else { Vec::new() };

@@ -5,13 +5,13 @@
 use super::client::assert_valid;
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD as B64};
-use licraft::agent::message::thumbprint;
-use licraft::agent::message::{ANSWER_TYP, REQUEST_TYP};
-use licraft::license::Millis;
-use licraft::pki::ca::{Authority, Leaf, Purpose, certificate_key, csr};
-use licraft::pki::chain::{Use, verify};
-use licraft::pki::jws::{Header, Jws, SigningKey};
-use licraft::pki::sha256;
+use client::message::thumbprint;
+use client::message::{ANSWER_TYP, REQUEST_TYP};
+use license::Millis;
+use pki::ca::{Authority, Leaf, Purpose, certificate_key, csr};
+use pki::chain::{Use, verify};
+use pki::jws::{Header, Jws, SigningKey};
+use pki::sha256;
 use serde_json::{Value, json};
 use std::path::PathBuf;
 
@@ -140,7 +140,7 @@ fn write_if_asked() {
 
 /// The unit tests of the agent check these answers.
 fn write_verification() {
-    let new_key = || SigningKey::generate(licraft::pki::jws::Algorithm::Es256).unwrap();
+    let new_key = || SigningKey::generate(pki::jws::Algorithm::Es256).unwrap();
     let (product, signer, start) = (new_key(), new_key(), Millis(NOW - 100 * Millis::DAY));
     let [root, other] = ["Vendor Root", "Other Root"].map(|name| Authority::self_signed(name, 7_300, start).unwrap());
     let path = |root: &Authority, account, purpose, first_day: u64| {

@@ -1,24 +1,24 @@
 //! A cluster of replicas with gRPC and mutual TLS over loopback, and a caller that may claim any identity.
 
+use ha::identity::certificate::{node_certificate, node_life};
 use http::Uri;
 use hyper_util::rt::TokioIo;
-use licraft::ha::pairing::{node_certificate, node_life};
-use licraft::license::BatchAuth;
-use licraft::license::{AccountRequest, Command, Millis, Outcome, User};
-use licraft::pki::ca::{Authority, csr};
-use licraft::pki::jws::{Algorithm, SigningKey};
-use licraft::pki::seal::Sealer;
-use licraft::pki::tls::{Identity, NodeTls};
-use licraft::raft::proto as pb;
-use licraft::raft::proto::raft_client::RaftClient;
-use licraft::raft::proto::raft_streams_client::RaftStreamsClient;
-use licraft::raft::*;
-use licraft::store::{Epoch, LogStore, NodeInfo, Store, StoreHandle, StoreOptions, state_digest};
+use license::BatchAuth;
+use license::{AccountRequest, Command, Millis, Outcome, User};
+use pki::ca::{Authority, csr};
+use pki::jws::{Algorithm, SigningKey};
+use pki::seal::Sealer;
+use pki::tls::{Identity, NodeTls};
+use raft::proto as pb;
+use raft::proto::raft_client::RaftClient;
+use raft::proto::raft_streams_client::RaftStreamsClient;
+use raft::*;
 use rustls::ClientConfig;
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+use store::{Epoch, LogStore, NodeInfo, Store, StoreHandle, StoreOptions, state_digest};
 use tokio::net::{TcpListener, TcpStream};
 use tokio_rustls::TlsConnector;
 use tonic::transport::{Channel, Endpoint};
@@ -30,7 +30,7 @@ pub const CLUSTER: &str = "c0ffee";
 const DEADLINE: Duration = Duration::from_secs(30);
 
 pub fn now() -> Millis {
-    licraft::machine::wall_clock()()
+    machine::wall_clock()()
 }
 
 /// The result of `future`. The test fails if it takes too long.
@@ -91,16 +91,12 @@ impl Cluster {
             cluster.start(id, EPOCH).await;
             cluster.join(id).await;
         }
-        let administrator = User::new(
-            "admin".into(),
-            licraft::license::Role::SystemAdministrator,
-            licraft::license::Sealed(vec![1]),
-            true,
-        );
+        let administrator =
+            User::new("admin".into(), license::Role::SystemAdministrator, license::Sealed(vec![1]), true);
         let initialize = Command::Initialize { server_uid: "ab".repeat(16), administrator };
         assert_eq!(cluster.propose(initialize).await, Outcome::Done);
         // As `licraft init` does. Otherwise the leader does it in the middle of a test.
-        let version = Command::UseDataVersion { version: licraft::license::DATA_VERSION };
+        let version = Command::UseDataVersion { version: license::DATA_VERSION };
         assert_eq!(cluster.propose(version).await, Outcome::Done);
         cluster
     }
@@ -194,7 +190,7 @@ impl Cluster {
 
     /// Proposes to the active node, with the same request ID until the outcome is known.
     pub async fn propose(&self, command: Command) -> Outcome {
-        let id = u128::from_le_bytes(licraft::pki::random::bytes());
+        let id = u128::from_le_bytes(pki::random::bytes());
         let done = async {
             loop {
                 let active = self.active().await;

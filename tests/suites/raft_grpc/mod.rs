@@ -4,15 +4,15 @@
 mod grpc;
 
 use self::grpc::*;
-use licraft::license::Outcome;
-use licraft::pki::ca::Authority;
-use licraft::pki::tls::{NodeTls, client_config};
-use licraft::raft::{KEEP_BEHIND_SNAPSHOT, ReplicaOptions};
-use licraft::store::{Epoch, state_digest};
+use license::Outcome;
 use openraft::storage::{RaftLogReader, RaftLogStorage};
+use pki::ca::Authority;
+use pki::tls::{NodeTls, client_config};
+use raft::{KEEP_BEHIND_SNAPSHOT, ReplicaOptions};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
+use store::{Epoch, state_digest};
 use tokio::net::TcpListener;
 use tokio_rustls::TlsAcceptor;
 

@@ -1,9 +1,8 @@
 //! Clocks that jump: one, all together, and to the time of the others.
 
 use super::sim::*;
-use licraft::license::{AlertKind, Command, Millis, Outcome, State};
-use licraft::machine;
-use licraft::raft::ProposeError;
+use license::{AlertKind, Command, Millis, Outcome, State};
+use raft::ProposeError;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 

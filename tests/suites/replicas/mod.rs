@@ -4,15 +4,15 @@ mod clock;
 mod sim;
 mod timing;
 
-use licraft::license::{BatchAuth, Seal};
-use licraft::license::{Command, Member, Millis, Outcome, Request, RequestId, Stamp};
-use licraft::raft::*;
-use licraft::store::{Batch, Entry, Envelope, LeaderId, LogId, NodeInfo, Vote, write_snapshot};
+use license::{BatchAuth, Seal};
+use license::{Command, Member, Millis, Outcome, Request, RequestId, Stamp};
 use openraft::EntryPayload;
 use raft::Ballot;
+use raft::*;
 use sim::*;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
+use store::{Batch, Entry, Envelope, LeaderId, LogId, NodeInfo, Vote, write_snapshot};
 use tokio::io::AsyncReadExt;
 
 async fn create(sim: &Sim, name: &str) -> Result<Outcome, ProposeError> {
@@ -358,7 +358,7 @@ async fn hostile(forge: impl Fn(u64, LeaderId) -> (Envelope, LeaderId)) {
     let sim = Sim::form(1, 3, &[3]).await;
     create(&sim, "honest").await.unwrap();
     sim.converge().await;
-    let before = licraft::store::state_digest(&sim.nodes[&2].store.state()).unwrap();
+    let before = store::state_digest(&sim.nodes[&2].store.state()).unwrap();
     let (term, last): (u64, LogId) = {
         let metrics = sim.nodes[&2].replica.raft_metrics();
         let m = metrics.borrow();
@@ -381,7 +381,7 @@ async fn hostile(forge: impl Fn(u64, LeaderId) -> (Envelope, LeaderId)) {
         drop(sim.net.inbound(node).unwrap().append(3, append.clone()).await.unwrap());
         let metrics = sim.nodes[&node].replica.raft_metrics();
         sim.until("it is applied", Duration::from_secs(5), |_| metrics.borrow().last_applied == Some(id)).await;
-        assert_eq!(licraft::store::state_digest(&sim.nodes[&node].store.state()).unwrap(), before, "the state changed");
+        assert_eq!(store::state_digest(&sim.nodes[&node].store.state()).unwrap(), before, "the state changed");
     }
     // The data nodes continue.
     sim.net.heal();
@@ -396,7 +396,7 @@ async fn hostile(forge: impl Fn(u64, LeaderId) -> (Envelope, LeaderId)) {
 
 fn batch(term: u64, node_id: u64) -> Batch {
     let request = Request { id: RequestId::own(77), actor: "admin".into(), command: request_account("forged") };
-    let stamp = Stamp::at(licraft::license::Millis(1));
+    let stamp = Stamp::at(license::Millis(1));
     Batch { epoch: EPOCH, term, node_id, seq: u64::MAX, stamp, requests: vec![request] }
 }
 
@@ -465,7 +465,7 @@ async fn only_members_may_call_and_only_for_themselves() {
     let check = |header: Header| inbound.check(&header).unwrap_err();
     assert!(matches!(check(Header { cluster: "other".into(), ..header.clone() }), Refusal::Cluster { .. }));
     assert!(matches!(check(Header { to: 1, ..header.clone() }), Refusal::NotMe { .. }));
-    let epoch = licraft::store::Epoch { counter: 2, id: 1 };
+    let epoch = store::Epoch { counter: 2, id: 1 };
     // The refusal also describes its own part of the cluster.
     let told = match check(Header { epoch, ..header.clone() }) {
         Refusal::Epoch(told) => told.fact,

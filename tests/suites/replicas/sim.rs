@@ -1,18 +1,18 @@
 //! A cluster in one process, on a network that loses, delays and blocks messages.
 
-use licraft::license::{AccountRequest, BatchAuth, Command, Millis, Outcome, User};
-use licraft::machine::now;
-use licraft::pki::seal::Sealer;
-use licraft::raft::*;
-use licraft::store::{Entry, Epoch, LogId, LogStore, NodeInfo, SnapshotMeta, Store, StoreHandle, StoreOptions, Vote};
+use license::{AccountRequest, BatchAuth, Command, Millis, Outcome, User};
+use machine::now;
 use openraft::base::BoxStream;
 use openraft::storage::{RaftLogReader, RaftLogStorage};
+use pki::seal::Sealer;
+use raft::*;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
+use store::{Entry, Epoch, LogId, LogStore, NodeInfo, SnapshotMeta, Store, StoreHandle, StoreOptions, Vote};
 use zeroize::Zeroizing;
 
 pub const EPOCH: Epoch = Epoch { counter: 1, id: 7 };
@@ -218,7 +218,7 @@ impl Node {
     /// The parts of the log, with the leader that wrote each.
     fn stretches(&self) -> String {
         let entries = self.entries();
-        let mut stretches: Vec<(licraft::store::LeaderId, u64, u64)> = Vec::new();
+        let mut stretches: Vec<(store::LeaderId, u64, u64)> = Vec::new();
         for id in entries.iter().map(|e| e.log_id) {
             match stretches.last_mut() {
                 Some((leader, _, last)) if *leader == id.leader_id => *last = id.index,
@@ -310,7 +310,7 @@ impl Sim {
             first.membership().add_voter(id, info, Duration::from_secs(20), |_, _| {}).await.unwrap();
         }
         let done = first.ledger().propose(1 << 100, "init", initialize()).await;
-        let version = Command::UseDataVersion { version: licraft::license::DATA_VERSION };
+        let version = Command::UseDataVersion { version: license::DATA_VERSION };
         first.ledger().propose(0, "init", version).await.unwrap();
         assert_eq!(done.unwrap(), Outcome::Done);
         sim
@@ -402,7 +402,7 @@ impl Sim {
         })
         .await;
         let digests: BTreeSet<_> =
-            self.nodes.values().map(|n| licraft::store::state_digest(&n.store.state()).unwrap()).collect();
+            self.nodes.values().map(|n| store::state_digest(&n.store.state()).unwrap()).collect();
         assert_eq!(digests.len(), 1, "states differ{}", self.describe());
     }
 
@@ -427,7 +427,6 @@ pub fn request_account(name: &str) -> Command {
 }
 
 fn initialize() -> Command {
-    let administrator =
-        User::new("admin".into(), licraft::license::Role::SystemAdministrator, licraft::license::Sealed(vec![1]), true);
+    let administrator = User::new("admin".into(), license::Role::SystemAdministrator, license::Sealed(vec![1]), true);
     Command::Initialize { server_uid: "00112233445566778899aabbccddeeff".into(), administrator }
 }

@@ -2,7 +2,7 @@
 
 use super::create;
 use super::sim::Sim;
-use licraft::raft::Timings;
+use raft::Timings;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use std::sync::atomic::Ordering;

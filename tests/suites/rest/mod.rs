@@ -11,20 +11,20 @@ use crate::cli::fake::Node;
 use axum::body::Body;
 use axum::extract::Request;
 use base64::Engine;
+use calls::{Route, Service};
 use http::header::{AUTHORIZATION, CONTENT_TYPE, COOKIE};
 use http::{HeaderMap, Method, StatusCode};
 use http_body_util::BodyExt;
-use licraft::calls::{Route, Service};
-use licraft::license::*;
-use licraft::machine::Host;
-use licraft::net::Peer;
-use licraft::pages::PagesContext;
-use licraft::pki::ca::{certificate_key, certificates_from_pem, csr_pem};
-use licraft::pki::jws::{Algorithm, SigningKey};
-use licraft::pki::sha256;
-use licraft::pki::totp::Seed;
-use licraft::raft::Ledger;
-use licraft::rest::{RestContext, router};
+use license::*;
+use machine::Host;
+use net::Peer;
+use pages::PagesContext;
+use pki::ca::{certificate_key, certificates_from_pem, csr_pem};
+use pki::jws::{Algorithm, SigningKey};
+use pki::sha256;
+use pki::totp::Seed;
+use raft::Ledger;
+use rest::{RestContext, router};
 use serde_json::{Value, json};
 use std::process::Command as Process;
 use std::sync::Arc;
@@ -501,7 +501,7 @@ fn rest_can_change_everything_that_the_command_line_can() {
     assert!(made["uri"].as_str().unwrap().contains(made["secret"].as_str().unwrap()));
     assert!(api.call(Method::PUT, factor, &admin, &json!({ "code": "12345x" })).problem(403).contains("wrong"));
     let sealer = api.node.parts(Route::Here).sealer.as_ref()().unwrap();
-    let state = licraft::raft::Ledger::state(&*api.node.ledger);
+    let state = raft::Ledger::state(&*api.node.ledger);
     let seed = Seed::open(&sealer, &state.user("ann").unwrap().totp.clone().unwrap().seed).unwrap();
     let code = seed.code(fake::now().0 / 30_000);
     api.call(Method::PUT, factor, &admin, &json!({ "code": code })).ok();
@@ -606,7 +606,7 @@ fn lists_can_be_searched_filtered_sorted_and_paged() {
     }
     api.get(&format!("{test}/licenses/NONE"), &admin).problem(404);
 
-    let today = licraft::machine::date(fake::now());
+    let today = machine::date(fake::now());
     let usage = |query: &str| {
         let days = api.get(&format!("{test}/usage?{query}"), &admin).ok();
         // At midnight there may be one more.
@@ -683,7 +683,7 @@ impl Api {
         let (id, user, source) = (sha256(b"session"), "ann".to_owned(), "192.0.2.7".to_owned());
         let session = self.node.ledger.propose(0, "ann", Command::BeginSession { id, user, source });
         assert_eq!(self.node.runtime.block_on(session).unwrap(), Outcome::Done);
-        let pages = licraft::pages::router(PagesContext {
+        let pages = pages::router(PagesContext {
             ledger: self.node.ledger.clone(),
             service: Service::new(self.node.parts(Route::Here)),
             host: Arc::new(Host::new("/".into())),

@@ -1,7 +1,7 @@
 //! Access tokens for the password of a user and the secret of an API client, as older scripts request them.
 
 use super::*;
-use licraft::pki::passwords;
+use pki::passwords;
 use std::time::Duration;
 
 /// A user with this password.

@@ -3,8 +3,8 @@
 
 use super::child::{CANNOT_OPEN, DIR, DONE, FATAL, GROUPS, SEED, WRONG, Worker};
 use super::crash::{Start, cut_power, cut_power_for_all_seeds};
-use licraft::central::{Batch, Keys, Store, StoreError};
-use licraft::machine::wall_clock;
+use central::{Batch, Keys, Store, StoreError};
+use machine::wall_clock;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use std::collections::BTreeMap;

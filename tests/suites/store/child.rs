@@ -4,8 +4,7 @@
 //! `@vote TERM` when a vote is saved. It prints `@low` or `@fatal WHY` when it must stop.
 
 use super::support::*;
-use licraft::license::Command;
-use licraft::store::*;
+use license::Command;
 use openraft::storage::{RaftLogReader, RaftLogStorage, RaftSnapshotBuilder, RaftStateMachine};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
@@ -13,6 +12,7 @@ use std::fmt;
 use std::io::{BufRead, BufReader, Lines};
 use std::path::Path;
 use std::process::{Child, ChildStdout, Stdio};
+use store::*;
 
 pub const DIR: &str = "LICRAFT_STORE_CHILD";
 pub const SEED: &str = "LICRAFT_STORE_SEED";

@@ -2,11 +2,11 @@
 //! replaces those of the open data format version. Never change the file of a release.
 
 use super::support::*;
-use licraft::license::Seal;
-use licraft::license::*;
-use licraft::store::*;
+use license::Seal;
+use license::*;
 use openraft::storage::{RaftLogReader, RaftLogStorage, RaftSnapshotBuilder, RaftStateMachine};
 use std::path::{Path, PathBuf};
+use store::*;
 use testkit::pins::versions;
 
 /// A golden file that is never replaced.

@@ -7,15 +7,15 @@ use super::child::{DONE, Promises, Said, work};
 use super::crash::seeds;
 use super::support::*;
 use futures::TryStreamExt;
-use licraft::license::SealingKeyId;
-use licraft::license::{BatchAuth, Seal};
-use licraft::store::*;
+use license::SealingKeyId;
+use license::{BatchAuth, Seal};
 use openraft::storage::{IOFlushed, RaftLogReader, RaftLogStorage, RaftSnapshotBuilder, RaftStateMachine};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
+use store::*;
 use testkit::disk::Disk;
 use testkit::mount::{mount, unmount};
 

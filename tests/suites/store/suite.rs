@@ -2,16 +2,16 @@
 
 use super::support::*;
 use futures::{Stream, TryStreamExt, stream};
-use licraft::license::{BatchAuth, Seal};
-use licraft::license::{ClusterCa, Command, Millis, Request, ServerCertificate, Stamp};
-use licraft::pki::seal::{Sealer, fresh_key};
-use licraft::store::*;
+use license::{BatchAuth, Seal};
+use license::{ClusterCa, Command, Millis, Request, ServerCertificate, Stamp};
 use openraft::storage::{EntryResponder, RaftLogReader, RaftLogStorage, RaftSnapshotBuilder, RaftStateMachine};
 use openraft::testing::log::{StoreBuilder, Suite};
 use openraft::{EntryPayload, OptionalSend, StorageError};
+use pki::seal::{Sealer, fresh_key};
 use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
+use store::*;
 
 struct Builder;
 
@@ -375,8 +375,7 @@ async fn two_marks_in_one_entry_have_one_digest() {
     for index in 0..=20 {
         node.write(vec![entry(1, index)]).await.unwrap();
     }
-    let mark =
-        |nonce| licraft::license::Request { id: None, actor: "test".into(), command: Command::DigestMark { nonce } };
+    let mark = |nonce| license::Request { id: None, actor: "test".into(), command: Command::DigestMark { nonce } };
     node.write(vec![entry_with(1, 21, [vec![mark(1)], commands(21), vec![mark(2)]].concat())]).await.unwrap();
     let digests = node.handle.digests().wait_for(|digests| digests.len() == 2).await.unwrap().clone();
     assert_eq!(digests[0].digest, digests[1].digest);

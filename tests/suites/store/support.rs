@@ -1,12 +1,12 @@
 //! Shared parts of the store's tests: entries with real commands, and a store without openraft.
 
 use futures::stream;
-use licraft::license::Seal;
-use licraft::license::{Command, Millis, Outcome, Request, Role, Severity, Stamp, User};
-use licraft::store::*;
+use license::Seal;
+use license::{Command, Millis, Outcome, Request, Role, Severity, Stamp, User};
 use openraft::EntryPayload;
 use openraft::storage::{RaftLogStorage, RaftLogStorageExt, RaftStateMachine};
 use std::path::Path;
+use store::*;
 
 pub fn options() -> StoreOptions {
     StoreOptions {
@@ -28,16 +28,11 @@ pub fn commands(index: u64) -> Vec<Request> {
     let command = if index == 0 {
         Command::Initialize {
             server_uid: "0123456789abcdef0123456789abcdef".into(),
-            administrator: User::new(
-                "admin".into(),
-                Role::SystemAdministrator,
-                licraft::license::Sealed(vec![1]),
-                false,
-            ),
+            administrator: User::new("admin".into(), Role::SystemAdministrator, license::Sealed(vec![1]), false),
         }
     } else {
         Command::NoteEvent {
-            event: licraft::license::NewEvent {
+            event: license::NewEvent {
                 severity: Severity::Informational,
                 account: None,
                 kind: "test".into(),
@@ -118,8 +113,8 @@ impl Node {
 }
 
 /// The state after the entries 0 to `last`, calculated without a store.
-pub fn expected(last: u64) -> licraft::license::State {
-    let mut state = licraft::license::State::default();
+pub fn expected(last: u64) -> license::State {
+    let mut state = license::State::default();
     for index in 0..=last {
         for request in commands(index) {
             let outcome = state.apply(Stamp::at(Millis(1_000 + index)), &request, &mut Default::default());
@@ -130,7 +125,7 @@ pub fn expected(last: u64) -> licraft::license::State {
 }
 
 /// Whether `state` is the result of the entries 0 to `last`, with any leader for the last one.
-pub fn is_expected(state: &licraft::license::State, last: u64) -> bool {
+pub fn is_expected(state: &license::State, last: u64) -> bool {
     let mut expected = expected(last);
     expected.admit_batch(state.meta().last_batch, &mut Default::default());
     *state == expected

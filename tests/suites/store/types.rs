@@ -1,7 +1,7 @@
 //! Stored types only gain fields and variants at their end. The types of each data version are in `tests/data/golden`.
 
 use super::golden::golden_of_version;
-use licraft::license::DATA_VERSION;
+use license::DATA_VERSION;
 use quote::ToTokens;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

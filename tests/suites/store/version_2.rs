@@ -4,13 +4,13 @@ use super::golden::golden;
 use super::results::{Requests, pinned};
 use fixtures::rig::{self, Rig, START, TAGS, lively, sealed};
 use fixtures::steps::steps;
-use licraft::license::*;
-use licraft::store::codec;
+use license::*;
 use proptest::strategy::{Strategy, ValueTree};
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use std::collections::{BTreeMap, BTreeSet};
+use store::codec;
 
 /// A server that gets random commands.
 struct Server {

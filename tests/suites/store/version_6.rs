@@ -2,7 +2,7 @@
 
 use super::results::{Requests, pinned};
 use fixtures::rig::{Rig, authorize, create_token, register};
-use licraft::license::*;
+use license::*;
 use std::fmt::Write;
 
 pub struct Server {
@@ -109,7 +109,7 @@ pub fn requests() -> Vec<Requests> {
         let sender = Sender { user: sender.user.replace('u', "U"), borrow_days: None, ..sender };
         let command = Command::Numbered { instance, number: number + 1_000, digest, action, sender };
         server.run(Command::WithSource { address: format!("192.0.{}.1", 1 + instance.0 % 2), command: command.into() });
-        let dice = licraft::pki::sha256(&n.to_le_bytes()).map(usize::from);
+        let dice = pki::sha256(&n.to_le_bytes()).map(usize::from);
         if dice[0] % 8 == 0 {
             let (kind, count) = [
                 (RuleKind::Reserve, 1),

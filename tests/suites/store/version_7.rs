@@ -4,7 +4,7 @@
 use super::results::{Requests, pinned};
 use super::version_6::Server;
 use fixtures::rig::{Rig, authorize, create_token, register};
-use licraft::license::*;
+use license::*;
 
 pub fn requests() -> Vec<Requests> {
     let mut server = Server::after(pinned(6).pop().unwrap());

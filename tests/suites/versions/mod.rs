@@ -1,11 +1,11 @@
 //! A cluster of two versions. The older one is this version. The newer one is the same code with one more field and one
 //! more command (the feature `next`). Each member is a separate process (`versions/member.rs`).
 
-use licraft::ha::pairing::{node_certificate, node_life};
-use licraft::license::DATA_VERSION;
-use licraft::pki::ca::{Authority, csr};
-use licraft::pki::jws::{Algorithm, SigningKey};
-use licraft::pki::seal::Sealer;
+use ha::identity::certificate::{node_certificate, node_life};
+use license::DATA_VERSION;
+use pki::ca::{Authority, csr};
+use pki::jws::{Algorithm, SigningKey};
+use pki::seal::Sealer;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdout, Command, Stdio};
@@ -79,7 +79,7 @@ struct Lab {
 impl Lab {
     fn new() -> Self {
         let dir = tempfile::tempdir().unwrap();
-        let now = licraft::machine::wall_clock()();
+        let now = machine::wall_clock()();
         let (authority, sealer) = (Authority::self_signed("cluster", 1, now).unwrap(), Sealer::generate());
         for id in [1, 2] {
             let key = SigningKey::generate(Algorithm::Es256).unwrap();

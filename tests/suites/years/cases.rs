@@ -3,10 +3,8 @@
 use super::rig::{Product, Rig, counts, purchase};
 use super::{DAY, HOUR, SECOND, START};
 use agent::{Call, Event, Status};
-use licraft::central::admin::{
-    AdminRequest, ChangeOrder, Grace, NewLine, OrderRequest, PolicyChange, RenewOrder, SetLicense,
-};
-use licraft::license::{Command, OverUse};
+use central::admin::{AdminRequest, ChangeOrder, Grace, NewLine, OrderRequest, PolicyChange, RenewOrder, SetLicense};
+use license::{Command, OverUse};
 
 const CAD: &str = "CAD";
 

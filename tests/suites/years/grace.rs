@@ -3,8 +3,8 @@
 use super::rig::{Product, Rig, counts, purchase, time};
 use super::{DAY, HOUR, START};
 use agent::Call;
-use licraft::central::admin::{CancelOrder, Grace, NewLine, OrderRequest, PolicyChange, RenewOrder};
-use licraft::license::OverUse;
+use central::admin::{CancelOrder, Grace, NewLine, OrderRequest, PolicyChange, RenewOrder};
+use license::OverUse;
 
 fn line(tag: &str, quantity: u64, days: Option<u64>, grace: u64) -> NewLine {
     let (over_use, grace_days) = (Some(OverUse::Refuse), Some(Grace::Days(grace)));

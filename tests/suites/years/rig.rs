@@ -4,24 +4,25 @@ use super::{DAY, HOUR, PLACES, SECOND, START};
 use agent::message::{Answer, AnswerBody, PATHS, SignedAnswer};
 use agent::{Action, AgentError, Call, Core, Event, LicenseCount, Now, RootPin, Setup, Status};
 use axum::body::{Body, to_bytes};
-use licraft::central::admin::{
+use central::Service;
+use central::admin::{
     AccountRow, AddOrder, AdminReply, AdminRequest, Booking, Caller, NewLine, OrderRequest, ShopReply, ShopRequest,
 };
-use licraft::central::{Service, Upstream, UpstreamError, VendorRoot};
-use licraft::ledger::{Ledger, MemoryLedger};
-use licraft::license::{
+use ledger::{Ledger, MemoryLedger};
+use license::{
     AccountId, AccountRequest, Changes, Command, DATA_VERSION, InstanceId, LicenseId, Millis, Outcome, Record, Rights,
     Role, Sealed, Seat, Silent, State, User, VirtualAccountId,
 };
-use licraft::pki::seal::Sealer;
-use licraft::product::{Files, ProductContext, Serving, router, token_hash};
-use licraft::store::codec;
+use pki::seal::Sealer;
+use product::{Files, ProductContext, Serving, router, token_hash};
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use store::codec;
 use tower::ServiceExt;
+use upstream::{Upstream, UpstreamError, VendorRoot};
 
 pub struct Rig {
     pub central: Service,

@@ -9,7 +9,7 @@ use central::admin::{
     AddOrder, Booking, CancelOrder, ChangeOrder, Day, Grace, NewLine, OperateRequest, OrderAction, OrderRequest,
     PolicyChange, RenewOrder, RenewSubscription, Renewal, SubscriptionAction,
 };
-use licraft::license::{Millis, OverUse};
+use license::{Millis, OverUse};
 use rand::RngExt;
 
 fn last_day(end: u64) -> Option<Day> {

@@ -26,7 +26,7 @@ const CATALOG: [(&str, &str); 2] = [("CONSOLE", ""), ("SEAT", "--lease 60 --over
 const PURCHASE_MINUTES: i64 = 7;
 
 fn at(day: Date, hour: i8) -> i64 {
-    day.at(hour, 0, 0, 0).to_zoned(TimeZone::UTC).unwrap().timestamp().as_second()
+    day.at(hour, 0, 0, 0).to_zoned_datetime(TimeZone::UTC).unwrap().timestamp().as_second()
 }
 
 /// One product, with what has happened to it.

@@ -1,7 +1,7 @@
 //! The facts about one Rust item: its signature, fields, variants, methods and traits.
 
-use quote::ToTokens;
-use syn::{Attribute, Fields, FnArg, ImplItem, Item, ItemStruct, Signature, Visibility};
+use quote::{ToTokens, quote};
+use syn::{Attribute, Fields, FnArg, ImplItem, Item, ItemStruct, ReceiverKind, Signature, Visibility};
 
 pub fn text(tokens: impl ToTokens) -> String {
     let text = tokens.to_token_stream().to_string();
@@ -22,7 +22,11 @@ pub fn is_public(visibility: &Visibility, attributes: &[Attribute]) -> bool {
 /// Without the names of the parameters, which callers do not see.
 pub fn signature(of: &Signature) -> String {
     let inputs = of.inputs.iter().map(|input| match input {
-        FnArg::Receiver(receiver) => text(&receiver.ty),
+        FnArg::Receiver(receiver) => match &receiver.kind {
+            ReceiverKind::Reference(and, lifetime, mutable) => text(quote!(#and #lifetime #mutable Self)),
+            ReceiverKind::Typed(_, of) => text(of),
+            _ => "Self".to_owned(),
+        },
         FnArg::Typed(typed) => text(&typed.ty),
     });
     let inputs = inputs.collect::<Vec<_>>().join(", ");
@@ -72,7 +76,7 @@ pub fn implemented(item: &Item, name: &str) -> Vec<String> {
     if text(&block.self_ty).split('<').next() != Some(name) || !is_shown(&block.attrs) {
         return Vec::new();
     }
-    if let Some((_, of, _)) = &block.trait_ {
+    if let Some((of, _)) = &block.trait_ {
         return vec![format!(": is {}", text(of.segments.last()))];
     }
     let inner = block.items.iter().filter_map(|inner| match inner {

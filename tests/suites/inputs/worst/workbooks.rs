@@ -1,12 +1,12 @@
 //! Workbooks are compressed, so a file within the size limit can describe far more than fits into memory.
 
 use super::{CAP_MIB, filled, numbered};
+use central::Service;
+use central::admin::{Caller, ShopRequest};
+use central::import::{Import, Reading};
+use documents::{Der, MAX_DOCUMENT_BYTES};
 use fixtures::memory::peak_of;
-use licraft::central::Service;
-use licraft::central::admin::{Caller, ShopRequest};
-use licraft::central::document::{Der, MAX_DOCUMENT_BYTES};
-use licraft::central::import::{Import, Reading};
-use licraft::machine::wall_clock;
+use machine::wall_clock;
 use std::io::{Cursor, Write};
 use zip::write::SimpleFileOptions;
 

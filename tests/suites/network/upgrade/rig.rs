@@ -1,6 +1,6 @@
 //! Programs to install, and products that must not notice it.
 
-use licraft::ha::supervisor::node_process;
+use node::supervisor::node_process;
 use serde_json::Value;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};

@@ -1,7 +1,7 @@
 //! A state with full histories. Its records are copies of real ones, because a million commands would take minutes.
 
 use fixtures::workloads::{JobPool, TAG};
-use licraft::license::*;
+use license::*;
 
 /// Is once in each row that was added, and nowhere else.
 pub const MARK: u8 = b'~';
@@ -114,7 +114,7 @@ pub fn filled(rows: Rows) -> JobPool {
         instance.id = InstanceId(number);
         instance.udi = Udi::new("PI-SOFTWARE", name(number)).into();
         instance.host_name = None;
-        instance.certificate.key_hash = licraft::pki::sha256(&number.to_le_bytes());
+        instance.certificate.key_hash = pki::sha256(&number.to_le_bytes());
         instance.certificate.serial = u128::from(number).to_le_bytes();
         Record::Instance(instance)
     });
