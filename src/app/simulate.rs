@@ -314,7 +314,7 @@ impl Worker {
         // A connection is not used again after a failed request.
         let done = tokio::time::timeout(shared.load.timeout, attempt).await;
         let (open, reply) = done.map_err(|_| "no answer in time".to_owned())??;
-        self.connection = Some(open).filter(|_| !reply.last);
+        self.connection = (!reply.last).then_some(open);
         Ok(reply)
     }
 

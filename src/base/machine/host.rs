@@ -5,8 +5,8 @@ use parking_lot::{Mutex, MutexGuard};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread;
 use std::time::{Duration, Instant};
-use std::{mem, thread};
 use sysinfo::{Networks, System};
 
 /// Loads and rates are measured over at least this time. Shorter measurements vary too much.
@@ -26,7 +26,7 @@ pub struct Resources {
 /// The memory of this machine or container, in bytes. 0 if it is unknown.
 #[must_use]
 pub fn memory_limit() -> u64 {
-    let mut system = System::new();
+    let Ok(mut system) = System::new() else { return 0 };
     system.refresh_memory();
     match system.total_memory() {
         0 => 0,
@@ -48,8 +48,8 @@ struct Shared {
 
 struct Look {
     at: Instant,
-    system: System,
-    networks: Networks,
+    /// The counters of the last measurement. `None` while the next one uses them.
+    counters: Option<(System, Networks)>,
     load: Load,
 }
 
@@ -82,8 +82,7 @@ impl Host {
     /// Measures the machine once. `data_dir` is the folder with its data.
     #[must_use]
     pub fn new(data_dir: PathBuf) -> Self {
-        let mut look =
-            Look { at: Instant::now(), system: System::new(), networks: Networks::new(), load: Load::default() };
+        let mut look = Look { at: Instant::now(), counters: None, load: Load::default() };
         look.again(&data_dir, None);
         let (looking, last) = (AtomicBool::new(false), Mutex::new(look));
         Self(Arc::new(Shared { data_dir, started: Instant::now(), looking, last, program: Mutex::default() }))
@@ -135,8 +134,7 @@ impl Shared {
     fn look(&self) {
         let (mut look, before) = {
             let mut last = self.last.lock();
-            let (system, networks) = (mem::take(&mut last.system), mem::take(&mut last.networks));
-            (Look { at: Instant::now(), system, networks, load: Load::default() }, last.at)
+            (Look { at: Instant::now(), counters: last.counters.take(), load: Load::default() }, last.at)
         };
         look.again(&self.data_dir, Some(look.at.duration_since(before)));
         *self.last.lock() = look;
@@ -147,19 +145,25 @@ impl Shared {
 impl Look {
     /// Measures `load`. The rates need the time since a measurement `before`.
     fn again(&mut self, data_dir: &Path, before: Option<Duration>) {
-        self.system.refresh_memory();
-        self.system.refresh_cpu_usage();
-        self.networks.refresh(true);
+        let counters =
+            self.counters.take().map_or_else(|| Ok::<_, sysinfo::Error>((System::new()?, Networks::new()?)), Ok);
+        let (system, networks) = match counters {
+            Ok(counters) => self.counters.insert(counters),
+            Err(error) => return tracing::warn!(%error, "the load of this machine could not be measured"),
+        };
+        system.refresh_memory();
+        system.refresh_cpu_usage();
+        networks.refresh(true);
         let (disk_used, disk_total) = disk(data_dir);
         self.load = Load {
-            cpu_percent: before.map(|_| self.system.global_cpu_usage().round().clamp(0.0, 100.0) as u8),
+            cpu_percent: before.map(|_| system.global_cpu_usage().round().clamp(0.0, 100.0) as u8),
             resources: Resources {
-                memory_used: self.system.used_memory(),
-                memory_total: self.system.total_memory(),
+                memory_used: system.used_memory(),
+                memory_total: system.total_memory(),
                 disk_used,
                 disk_total,
             },
-            interfaces: interfaces(&self.networks, before),
+            interfaces: interfaces(networks, before),
         };
     }
 }
@@ -184,7 +188,7 @@ fn interfaces(networks: &Networks, since: Option<Duration>) -> Vec<Interface> {
         .iter()
         .filter(|(name, data)| *name != "lo" && !data.ip_networks().is_empty())
         .map(|(name, data)| Interface {
-            name: name.clone(),
+            name: name.to_string_lossy().into_owned(),
             addresses: data.ip_networks().iter().map(|net| format!("{}/{}", net.addr, net.prefix)).collect(),
             hardware: data.mac_address().to_string(),
             rates: rate(data.received()).zip(rate(data.transmitted())),

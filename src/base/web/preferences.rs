@@ -75,7 +75,9 @@ pub fn day(at: Millis) -> String {
 /// The start of a day in the user's zone, `later` days after the date in `text`.
 pub fn start_of_day(text: &str, later: i64) -> Option<Millis> {
     let date = text.parse::<jiff::civil::Date>().ok()?.checked_add(jiff::Span::new().days(later)).ok()?;
-    Some(Millis(date.to_zoned(PagePreferences::here().zone).ok()?.timestamp().as_millisecond().max(1).unsigned_abs()))
+    Some(Millis(
+        date.to_zoned_datetime(PagePreferences::here().zone).ok()?.timestamp().as_millisecond().max(1).unsigned_abs(),
+    ))
 }
 
 /// Reads a day with a time, as in `2027-03-17 14:30`. It is in the user's zone unless it has an offset.
@@ -84,7 +86,7 @@ pub fn moment(text: &str) -> Option<Millis> {
     if !text.contains(':') {
         return None;
     }
-    let local = || text.parse::<jiff::civil::DateTime>()?.to_zoned(PagePreferences::here().zone);
+    let local = || text.parse::<jiff::civil::DateTime>()?.to_zoned_datetime(PagePreferences::here().zone);
     let moment = text.parse::<Timestamp>().or_else(|_| local().map(|zoned| zoned.timestamp())).ok()?;
     u64::try_from(moment.as_millisecond()).ok().map(Millis)
 }
@@ -105,7 +107,7 @@ pub fn zone_name() -> String {
 /// A time in the user's zone, in the format of `strftime`.
 pub fn formatted(at: Millis, format: &str) -> Option<String> {
     let moment = Timestamp::from_millisecond(i64::try_from(at.0).ok()?).ok()?;
-    Some(moment.to_zoned(PagePreferences::here().zone).strftime(format).to_string())
+    Some(moment.to_zoned_datetime(PagePreferences::here().zone).strftime(format).to_string())
 }
 
 #[cfg(test)]

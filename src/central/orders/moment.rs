@@ -67,8 +67,8 @@ impl std::str::FromStr for Moment {
         let has_time = text.contains(':');
         let date = text.split(['T', 't', ' ']).next().filter(|_| has_time).unwrap_or(text);
         let date = date.parse().map_err(|_| EXPECTED)?;
-        let in_utc = || text.parse::<jiff::civil::DateTime>()?.to_zoned(jiff::tz::TimeZone::UTC);
-        let in_zone = || text.parse::<jiff::Zoned>().or_else(|_| in_utc()).map(|zoned| zoned.timestamp());
+        let in_utc = || text.parse::<jiff::civil::DateTime>()?.to_zoned_datetime(jiff::tz::TimeZone::UTC);
+        let in_zone = || text.parse::<jiff::ZonedDateTime>().or_else(|_| in_utc()).map(|zoned| zoned.timestamp());
         match text.parse::<jiff::Timestamp>().or_else(|_| in_zone()) {
             Ok(time) if has_time => Ok(Self { date, time: Some(Millis(time.as_millisecond().max(0).unsigned_abs())) }),
             // Timestamps end before the last day of 9999.

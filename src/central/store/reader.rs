@@ -1,7 +1,7 @@
 //! Reads records in one transaction.
 
 use super::{Index, RECORDS, SEPARATOR, StoreError, database_error, decode};
-use redb::{ReadOnlyTable, ReadTransaction, ReadableTableMetadata};
+use redb::{ReadOnlyTable, ReadTransaction, ReadableTable, ReadableTableMetadata};
 use serde::de::DeserializeOwned;
 use std::ops::ControlFlow;
 use std::path::PathBuf;

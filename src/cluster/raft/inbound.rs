@@ -154,7 +154,6 @@ impl Inbound {
     }
 
     /// Accepts appends until one is refused.
-    #[must_use]
     pub fn append_stream(
         self: &Arc<Self>,
         from: u64,

@@ -84,8 +84,8 @@ fn solicitation(address: Ipv6Addr, options: &[u8]) -> Vec<u8> {
 
 /// The checksum of an even number of bytes (RFC 1071).
 fn checksum(bytes: &[u8]) -> u16 {
-    let sum = bytes.chunks_exact(2).fold(0, |sum: u16, pair| {
-        let (sum, carry) = sum.overflowing_add(u16::from_be_bytes([pair[0], pair[1]]));
+    let sum = bytes.as_chunks::<2>().0.iter().fold(0, |sum: u16, pair| {
+        let (sum, carry) = sum.overflowing_add(u16::from_be_bytes(*pair));
         sum + u16::from(carry)
     });
     !sum

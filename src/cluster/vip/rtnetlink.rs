@@ -1,13 +1,14 @@
 //! Reads and changes the kernel's addresses and links with rtnetlink(7).
 
 use netlink_packet_core::{
-    NLM_F_ACK, NLM_F_CREATE, NLM_F_DUMP, NLM_F_REPLACE, NLM_F_REQUEST, NetlinkHeader, NetlinkMessage, NetlinkPayload,
+    Emitable, NLM_F_ACK, NLM_F_CREATE, NLM_F_DUMP, NLM_F_REPLACE, NLM_F_REQUEST, NetlinkHeader, NetlinkMessage,
+    NetlinkPayload,
 };
-use netlink_packet_route::address::{AddressAttribute, AddressFlags, AddressMessage, CacheInfo};
+use netlink_packet_route::address::{AddressAttribute, AddressCacheInfo, AddressFlags, AddressMessage};
 use netlink_packet_route::link::{LinkAttribute, LinkFlags, LinkMessage};
 use netlink_packet_route::route::{RouteAttribute, RouteMessage, RouteType};
 use netlink_packet_route::{AddressFamily, RouteNetlinkMessage};
-use netlink_sys::{Socket, SocketAddr, protocols::NETLINK_ROUTE};
+use netlink_sys::{Socket, SocketAddr};
 use std::io;
 use std::net::IpAddr;
 
@@ -40,7 +41,7 @@ pub(super) struct Rtnetlink {
 
 impl Rtnetlink {
     pub fn open() -> io::Result<Self> {
-        let mut socket = Socket::new(NETLINK_ROUTE)?;
+        let socket = Socket::new(libc::NETLINK_ROUTE)?;
         socket.bind_auto()?;
         socket.connect(&SocketAddr::new(0, 0))?;
         Ok(Self { socket, sequence: 0 })
@@ -50,13 +51,13 @@ impl Rtnetlink {
     /// never chosen as a source address.
     pub fn put(&mut self, index: u32, address: IpAddr, seconds: u32) -> io::Result<()> {
         let mut message = host_address(index, address);
-        let mut life = CacheInfo::default();
+        let mut life = AddressCacheInfo::default();
         life.ifa_valid = seconds;
         message.attributes.push(AddressAttribute::CacheInfo(life));
         if address.is_ipv6() {
             // Duplicate address detection would take a second, and the lease already decides which
             // node may hold the address.
-            let flags = AddressFlags::Nodad | AddressFlags::Noprefixroute;
+            let flags = AddressFlags::NoDad | AddressFlags::NoPrefixRoute;
             message.attributes.push(AddressAttribute::Flags(flags));
         }
         self.ask(RouteNetlinkMessage::NewAddress(message), NLM_F_ACK | NLM_F_CREATE | NLM_F_REPLACE).map(drop)
@@ -102,10 +103,8 @@ impl Rtnetlink {
         let mut header = NetlinkHeader::default();
         header.flags = NLM_F_REQUEST | flags;
         header.sequence_number = self.sequence;
-        let mut request = NetlinkMessage::new(header, NetlinkPayload::from(message));
-        request.finalize();
-        let mut bytes = vec![0; request.buffer_len()];
-        request.serialize(&mut bytes);
+        let mut bytes = Vec::new();
+        NetlinkMessage::new(header, NetlinkPayload::from(message)).emit(&mut bytes).map_err(io::Error::other)?;
         self.socket.send(&bytes, 0)?;
         let mut replies = Vec::new();
         loop {
@@ -122,7 +121,7 @@ impl Rtnetlink {
                 match reply.payload {
                     NetlinkPayload::InnerMessage(inner) => replies.push(inner),
                     NetlinkPayload::Done(_) => return Ok(replies),
-                    NetlinkPayload::Error(error) if error.code.is_none() => return Ok(replies),
+                    NetlinkPayload::Error(error) if error.is_ack() => return Ok(replies),
                     NetlinkPayload::Error(error) => return Err(error.to_io()),
                     _ => {}
                 }

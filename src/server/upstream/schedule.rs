@@ -171,7 +171,7 @@ pub fn occurrence(schedule: Schedule, after: Millis) -> Option<Millis> {
         Schedule::Daily { minute } | Schedule::Weekly { minute, .. } | Schedule::Monthly { minute, .. } => minute,
     };
     let after = Timestamp::from_millisecond(i64::try_from(after.0).ok()?).ok()?;
-    let midnight = after.to_zoned(TimeZone::UTC).date().to_datetime(jiff::civil::Time::midnight());
+    let midnight = after.to_zoned_datetime(TimeZone::UTC).date().to_datetime(jiff::civil::Time::midnight());
     let fits = |time: &DateTime| match schedule {
         Schedule::Weekly { weekday, .. } => {
             i64::from(time.date().weekday().to_monday_zero_offset()) == i64::from(weekday)
@@ -180,7 +180,8 @@ pub fn occurrence(schedule: Schedule, after: Millis) -> Option<Millis> {
         Schedule::Off | Schedule::Daily { .. } => true,
     };
     let times = (0..=DAYS).filter_map(|days| midnight.checked_add(days.days().minutes(i64::from(minute))).ok());
-    let stamps = times.filter(fits).filter_map(|time| time.to_zoned(TimeZone::UTC).ok()).map(|zoned| zoned.timestamp());
+    let stamps =
+        times.filter(fits).filter_map(|time| time.to_zoned_datetime(TimeZone::UTC).ok()).map(|zoned| zoned.timestamp());
     let time = stamps.into_iter().find(|time| *time > after)?;
     u64::try_from(time.as_millisecond()).ok().map(Millis)
 }

@@ -1,10 +1,11 @@
-//! Today's commands with what the last release of central has left: its running service, and its root key.
+//! Today's commands with what the last release of central has left: its running service, its store and its root key.
 
-use testkit::pins::{RELEASES, Site};
+use std::path::Path;
+use testkit::pins::{Release, Site};
 
 #[test]
 fn a_running_older_central_is_backed_up_and_its_root_key_starts_a_new_one() {
-    let mut site = Site::new(&testkit::release(RELEASES.last().unwrap().commit));
+    let mut site = Site::new(&testkit::release(Release::last().commit));
     site.play(
         "write passphrase.txt correct horse battery staple
          central init --name Vendor --root-key root-key.pem
@@ -26,4 +27,31 @@ fn a_running_older_central_is_backed_up_and_its_root_key_starts_a_new_one() {
     today("central restore root-key.pem --vendor-root central/vendor-root.pem --dir from-key");
     let root = |directory: &str| std::fs::read(site.path(directory).join("vendor-root.pem")).unwrap();
     assert_eq!(root("from-key"), root("central"));
+}
+
+/// The two releases may have different versions of redb, and a kill leaves a file that redb must repair.
+#[test]
+fn each_release_reads_the_store_of_the_other_after_a_kill() {
+    let older = testkit::release(Release::last().commit);
+    let mut site = Site::new(&older);
+    site.play("central init --name Vendor\nstart central\ncentral customer create Before\nkill central");
+    site.program = testkit::program().into();
+    site.play("start central\ncentral customer create After\nkill central");
+    let customers_at = |site: &Site, program: &Path, directory: &Path| {
+        site.runner(program)().args(["central", "customer", "list", "--dir"]).arg(directory).output().unwrap()
+    };
+
+    // It must read a record of the killed store to know its format.
+    let refused = customers_at(&site, &older, &site.path("central"));
+    let format = format!("format {}", central::STORE_FORMAT);
+    assert!(!refused.status.success() && String::from_utf8_lossy(&refused.stderr).contains(&format), "{refused:?}");
+    let customers = site.json("central customer list").to_string();
+    assert!(customers.contains("Before") && customers.contains("After"), "{customers}");
+
+    // A rollback opens the copy that today's redb has written.
+    let copy = std::fs::read_dir(site.path("central/set-aside")).unwrap().next().unwrap().unwrap().path();
+    std::fs::copy(copy.join("store.redb"), site.path("central/store.redb")).unwrap();
+    let rolled_back = customers_at(&site, &older, &site.path("central"));
+    let customers = String::from_utf8_lossy(&rolled_back.stdout);
+    assert!(customers.contains("Before") && !customers.contains("After"), "{rolled_back:?}");
 }

@@ -2,7 +2,7 @@
 
 use crate::protocol::{Device, GATEWAY, HostId, Namespace, unix_socket};
 use anyhow::{Result, bail, ensure};
-use netlink_packet_core::{DoneMessage, ErrorMessage, NetlinkHeader, NetlinkMessage, NetlinkPayload};
+use netlink_packet_core::{DoneMessage, Emitable, ErrorMessage, NetlinkHeader, NetlinkMessage, NetlinkPayload};
 use netlink_packet_route::RouteNetlinkMessage as Message;
 use netlink_packet_route::address::{AddressAttribute, AddressMessage};
 use netlink_packet_route::link::{LinkAttribute, LinkFlags, LinkMessage};
@@ -156,15 +156,21 @@ impl Lan {
     /// Answers the open rtnetlink requests of a host.
     pub fn serve_netlink(&mut self, host: HostId, now: Duration) -> Result<()> {
         for id in self.devices_on(host, Device::Netlink) {
-            for request in self.read(id)? {
-                let (header, payload) = NetlinkMessage::<Message>::deserialize(&request)?.into_parts();
+            for bytes in self.read(id)? {
+                let (header, payload) = NetlinkMessage::<Message>::deserialize(&bytes)?.into_parts();
                 let NetlinkPayload::InnerMessage(request) = payload else { bail!("not a request: {payload:?}") };
                 let end = match request {
                     Message::GetLink(_) | Message::GetAddress(_) => NetlinkPayload::Done(DoneMessage::default()),
-                    _ => NetlinkPayload::Error(acknowledgement()),
+                    _ => NetlinkPayload::Error(acknowledgement(bytes)),
                 };
                 let replies = self.answer(host, request, now)?.into_iter().map(NetlinkPayload::InnerMessage);
-                self.write(id, &replies.chain([end]).flat_map(|reply| serialize(header, reply)).collect::<Vec<_>>())?;
+                let mut datagram = Vec::new();
+                for reply in replies.chain([end]) {
+                    let mut reply_header = NetlinkHeader::default();
+                    reply_header.sequence_number = header.sequence_number;
+                    NetlinkMessage::new(reply_header, reply).emit(&mut datagram)?;
+                }
+                self.write(id, &datagram)?;
             }
         }
         Ok(())
@@ -291,18 +297,7 @@ fn address_in(message: &AddressMessage) -> Result<(Ipv4Addr, Duration)> {
 }
 
 /// The kernel quotes the header of the request.
-fn acknowledgement() -> ErrorMessage {
-    let mut message = ErrorMessage::default();
-    message.header = vec![0; size_of::<NetlinkHeader>()];
-    message
-}
-
-fn serialize(request: NetlinkHeader, payload: NetlinkPayload<Message>) -> Vec<u8> {
-    let mut header = NetlinkHeader::default();
-    header.sequence_number = request.sequence_number;
-    let mut message = NetlinkMessage::new(header, payload);
-    message.finalize();
-    let mut bytes = vec![0; message.buffer_len()];
-    message.serialize(&mut bytes);
-    bytes
+fn acknowledgement(mut request: Vec<u8>) -> ErrorMessage {
+    request.truncate(size_of::<NetlinkHeader>());
+    ErrorMessage::new(0, request, Vec::new())
 }

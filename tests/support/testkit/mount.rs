@@ -3,14 +3,14 @@
 use super::disk::{Disk, Fault, Node, ROOT};
 pub use fuser::BackgroundSession;
 use fuser::{
-    BsdFileFlags, Config, Errno, FileAttr, FileHandle, FileType, Filesystem, FopenFlags, Generation, INodeNo,
-    LockOwner, MountOption, OpenFlags, RenameFlags, ReplyAttr, ReplyCreate, ReplyData, ReplyDirectory, ReplyEmpty,
-    ReplyEntry, ReplyOpen, ReplyStatfs, ReplyWrite, Request, TimeOrNow, WriteFlags,
+    Config, Errno, FileAttr, FileHandle, FileType, Filesystem, FopenFlags, Generation, INodeNo, LockOwner, Mode,
+    MountOption, OpenFlags, Owner, RenameFlags, ReplyAttr, ReplyCreate, ReplyData, ReplyDirectory, ReplyEmpty,
+    ReplyEntry, ReplyOpen, ReplyStatfs, ReplyWrite, Request, SecurityContext, SetAttr, WriteFlags,
 };
 use std::ffi::OsStr;
 use std::path::Path;
 use std::sync::{Arc, Mutex};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, UNIX_EPOCH};
 
 const BLOCK: u32 = 512;
 
@@ -96,34 +96,26 @@ impl Filesystem for Mounted {
         reply.attr(&TTL, &attributes(ino.0, &self.disk().nodes[&ino.0]));
     }
 
-    #[allow(clippy::too_many_arguments)]
-    fn setattr(
-        &self,
-        _: &Request,
-        ino: INodeNo,
-        _: Option<u32>,
-        _: Option<u32>,
-        _: Option<u32>,
-        size: Option<u64>,
-        _: Option<TimeOrNow>,
-        _: Option<TimeOrNow>,
-        _: Option<SystemTime>,
-        _: Option<FileHandle>,
-        _: Option<SystemTime>,
-        _: Option<SystemTime>,
-        _: Option<SystemTime>,
-        _: Option<BsdFileFlags>,
-        reply: ReplyAttr,
-    ) {
+    fn setattr(&self, _: &Request, ino: INodeNo, changes: SetAttr, _: Option<FileHandle>, _: bool, reply: ReplyAttr) {
         let mut disk = self.disk();
-        let result = size.map_or(Ok(()), |size| disk.resize(ino.0, size as usize));
+        let result = changes.size.map_or(Ok(()), |size| disk.resize(ino.0, size as usize));
         match result {
             Ok(()) => reply.attr(&TTL, &attributes(ino.0, &disk.nodes[&ino.0])),
             Err(fault) => reply.error(errno(fault)),
         }
     }
 
-    fn mkdir(&self, _: &Request, parent: INodeNo, name: &OsStr, _: u32, _: u32, reply: ReplyEntry) {
+    fn mkdir(
+        &self,
+        _: &Request,
+        parent: INodeNo,
+        name: &OsStr,
+        _: Mode,
+        _: Mode,
+        _: Owner,
+        _: &[SecurityContext<'_>],
+        reply: ReplyEntry,
+    ) {
         let mut disk = self.disk();
         match disk.create(parent.0, name, true) {
             Ok(number) => reply.entry(&TTL, &attributes(number, &disk.nodes[&number]), Generation(0)),
@@ -152,6 +144,7 @@ impl Filesystem for Mounted {
         newparent: INodeNo,
         newname: &OsStr,
         _: RenameFlags,
+        _: Option<Owner>,
         reply: ReplyEmpty,
     ) {
         let mut disk = self.disk();
@@ -162,11 +155,23 @@ impl Filesystem for Mounted {
         Self::empty(done, reply);
     }
 
-    fn open(&self, _: &Request, _: INodeNo, _: OpenFlags, reply: ReplyOpen) {
+    fn open(&self, _: &Request, _: INodeNo, _: OpenFlags, _: bool, reply: ReplyOpen) {
         reply.opened(FileHandle(0), FopenFlags::FOPEN_DIRECT_IO);
     }
 
-    fn create(&self, _: &Request, parent: INodeNo, name: &OsStr, _: u32, _: u32, _: i32, reply: ReplyCreate) {
+    fn create(
+        &self,
+        _: &Request,
+        parent: INodeNo,
+        name: &OsStr,
+        _: Mode,
+        _: Mode,
+        _: OpenFlags,
+        _: bool,
+        _: Owner,
+        _: &[SecurityContext<'_>],
+        reply: ReplyCreate,
+    ) {
         let mut disk = self.disk();
         match disk.create(parent.0, name, false) {
             Ok(number) => {

@@ -40,7 +40,7 @@ use lookup::Exclusion;
 use smallvec::SmallVec;
 
 /// The user, the label and the groups of a product, sorted.
-pub(crate) type Targets = SmallVec<[RuleTarget; 6]>;
+pub(crate) type Targets = SmallVec<RuleTarget, 6>;
 
 /// How many rules a denial names.
 const NAMED_RULES: usize = 3;

@@ -82,7 +82,7 @@ pub(crate) struct Predecessor {
 
 /// FNV-1a. It is stored, so it must never change. A collision only merges two requests in an estimate.
 pub(crate) fn fingerprint(parts: &[&str]) -> u64 {
-    let bytes = parts.iter().flat_map(|part| part.bytes().chain([b'\n']));
+    let bytes = parts.iter().flat_map(|part| part.bytes().chain(*b"\n"));
     bytes.fold(0xcbf2_9ce4_8422_2325, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3))
 }
 

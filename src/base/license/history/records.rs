@@ -122,7 +122,7 @@ pub enum DeletedKind {
 }
 
 /// Most events are about an instance, its virtual account and one license.
-pub type Subjects = SmallVec<[Subject; 3]>;
+pub type Subjects = SmallVec<Subject, 3>;
 
 /// A possible subject of an event. It may have been removed since.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

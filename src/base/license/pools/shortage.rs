@@ -81,7 +81,7 @@ impl State {
                 return Cover::Never;
             }
             let pools = self.group(&license.id).iter().filter_map(|id| self.pool(va, *id));
-            let mut lapses = SmallVec::<[_; 8]>::from_iter(pools.flat_map(|pool| terms(pool).lapses_after(earliest)));
+            let mut lapses = SmallVec::<_, 8>::from_iter(pools.flat_map(|pool| terms(pool).lapses_after(earliest)));
             // Of the terms that stop together, the last one to end has caused the shortage.
             lapses.sort_unstable_by_key(|lapse| (lapse.stop, std::cmp::Reverse(lapse.end)));
             let first_uncovered = lapses.partition_point(|lapse| is_covered_after(lapse.stop));

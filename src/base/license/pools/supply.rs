@@ -52,7 +52,7 @@ impl<'a> Extended<'a> {
 
     /// The most that the terms which are usable after `time` have given together. A renewal does not add to that.
     pub fn peak(self, time: Millis) -> u64 {
-        let mut all = SmallVec::<[_; 8]>::from_iter(self.usable_after(time).flat_map(steps));
+        let mut all = SmallVec::<_, 8>::from_iter(self.usable_after(time).flat_map(steps));
         // At the same moment, an end sorts before a start.
         all.sort_unstable();
         let quantities = all.into_iter().scan(0, |quantity: &mut i64, (_, change)| {
@@ -174,13 +174,13 @@ impl State {
 
     /// Calls `each` at every start and end of a term, in order, with what is then purchased of each license in `group`.
     fn follow_terms(&self, va: VirtualAccountId, group: &[LicenseId], mut each: impl FnMut(Millis, &[i64])) {
-        let mut all = SmallVec::<[(Millis, usize, i64); 8]>::new();
+        let mut all = SmallVec::<(Millis, usize, i64), 8>::new();
         for (n, license) in group.iter().enumerate() {
             let terms = self.pool(va, *license).into_iter().flat_map(|pool| &pool.terms);
             all.extend(terms.flat_map(steps).map(|(time, change)| (time, n, change)));
         }
         all.sort_unstable();
-        let mut purchased = SmallVec::<[i64; 4]>::from_elem(0, group.len());
+        let mut purchased = SmallVec::<i64, 4>::from_iter(std::iter::repeat_n(0, group.len()));
         for together in all.chunk_by(|a, b| a.0 == b.0) {
             together.iter().for_each(|(_, n, change)| purchased[*n] += change);
             each(together[0].0, &purchased);

@@ -11,7 +11,7 @@ use crate::seats::{Claim, Seat};
 use crate::terms::CountedBy;
 use crate::tokens::Token;
 use serde::{Deserialize, Serialize};
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 use smol_str::SmolStr;
 use std::sync::Arc;
 
@@ -238,7 +238,7 @@ impl Instance {
 
     /// The subjects for an event about this instance.
     pub(crate) fn subjects(&self) -> Subjects {
-        smallvec![Subject::Instance(self.id), Subject::VirtualAccount(self.va)]
+        SmallVec::from([Subject::Instance(self.id), Subject::VirtualAccount(self.va)])
     }
 }
 
@@ -315,4 +315,4 @@ pub(crate) fn instance_name(host_name: Option<&str>, udi: &Udi) -> String {
 }
 
 /// Counts, sorted by license.
-pub(crate) type Counts = SmallVec<[(LicenseId, u64); FEW]>;
+pub(crate) type Counts = SmallVec<(LicenseId, u64), FEW>;

@@ -169,7 +169,7 @@ impl<'a> Forecast<'a> {
         Some(ask(Substitution { state: self.state, instance, license, balances, held }))
     }
 
-    pub fn caps(&mut self, instance: &Instance, license: LicenseId) -> SmallVec<[CapLeft; 2]> {
+    pub fn caps(&mut self, instance: &Instance, license: LicenseId) -> SmallVec<CapLeft, 2> {
         let caps = self.state.caps(instance, license).map(|(target, rule)| {
             let known = self.stock(license).below_cap.get(&target).copied();
             let left =
@@ -191,7 +191,7 @@ impl<'a> Forecast<'a> {
     }
 
     /// All caps that a count would exceed.
-    pub fn full_caps(&mut self, instance: &Instance, license: LicenseId, count: u64) -> SmallVec<[CapLeft; 2]> {
+    pub fn full_caps(&mut self, instance: &Instance, license: LicenseId, count: u64) -> SmallVec<CapLeft, 2> {
         let increase = self.increase(instance, license, count);
         self.caps(instance, license).into_iter().filter(|cap| cap.left < increase).collect()
     }
@@ -223,8 +223,8 @@ impl<'a> Forecast<'a> {
     }
 
     /// The licenses whose pool or cap is too small for these counts, and by how much.
-    pub fn missing(&mut self, instance: &'a Instance, counts: &[(LicenseId, u64)]) -> SmallVec<[(LicenseId, u64); 2]> {
-        let mut taken = SmallVec::<[_; 4]>::new();
+    pub fn missing(&mut self, instance: &'a Instance, counts: &[(LicenseId, u64)]) -> SmallVec<(LicenseId, u64), 2> {
+        let mut taken = SmallVec::<_, 4>::new();
         let mut missing = SmallVec::new();
         for &(license, count) in counts {
             let needed = self.needed(instance, license, count);
@@ -240,7 +240,7 @@ impl<'a> Forecast<'a> {
 
     /// Whether the rules of a substitute forbid these counts.
     pub fn forbids_substitute(&mut self, instance: &Instance, counts: &[(LicenseId, u64)]) -> bool {
-        let mut taken = SmallVec::<[_; 4]>::new();
+        let mut taken = SmallVec::<_, 4>::new();
         counts.iter().any(|&(license, count)| {
             let needed = self.needed(instance, license, count);
             let denial = self.substitution(instance, license, &taken, |rules| rules.denial(needed)).flatten();

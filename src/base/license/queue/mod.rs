@@ -26,14 +26,14 @@ use crate::allocation::{AllocationRule, RuleKind};
 use crate::basics::{InstanceId, LicenseId, Millis, VirtualAccountId};
 use crate::products::Instance;
 use crate::state::State;
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 use std::collections::BTreeSet;
 
 /// Seats that a waiter gets together: its whole request, or one part if it waits separately.
 pub(crate) struct Demand<'a> {
     pub instance: &'a Instance,
     spot: Spot,
-    pub counts: SmallVec<[(LicenseId, u64); 2]>,
+    pub counts: SmallVec<(LicenseId, u64), 2>,
 }
 
 impl Demand<'_> {
@@ -104,13 +104,16 @@ impl State {
         pools.find_map(|id| self.rules(instance.va, id)?.period(RuleKind::IdleTimeout, instance))
     }
 
-    pub(crate) fn demands_of(&self, id: InstanceId) -> SmallVec<[Demand<'_>; 1]> {
+    pub(crate) fn demands_of(&self, id: InstanceId) -> SmallVec<Demand<'_>, 1> {
         let Some((waiter, instance)) = self.waiter(id).zip(self.instance(id)) else { return SmallVec::new() };
-        let alone =
-            |part: &WaitPart| Demand { instance, spot: part.spot(), counts: smallvec![(part.license, part.count)] };
+        let alone = |part: &WaitPart| Demand {
+            instance,
+            spot: part.spot(),
+            counts: SmallVec::from([(part.license, part.count)]),
+        };
         match self.separate_waits.get(&id) {
             Some(separate) => separate.parts.iter().map(alone).collect(),
-            None => smallvec![Demand { instance, spot: self.spot(waiter), counts: waiter.counts[..].into() }],
+            None => SmallVec::from([Demand { instance, spot: self.spot(waiter), counts: waiter.counts[..].into() }]),
         }
     }
 

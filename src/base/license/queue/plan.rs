@@ -85,7 +85,7 @@ impl<'a> Plan<'a> {
 
     /// The shortcut past thousands of jobs of a capped user or group: nothing would be kept for them.
     fn has_no_cap_left(&mut self, demand: &Demand<'a>) -> bool {
-        let caps: SmallVec<[_; 4]> =
+        let caps: SmallVec<_, 4> =
             demand.counts.iter().flat_map(|(license, _)| self.now.caps(demand.instance, *license)).collect();
         let first = caps.iter().map(|cap| &cap.rank).min();
         caps.iter().filter(|cap| Some(&cap.rank) == first).map(|cap| cap.left).max() == Some(0)
@@ -110,7 +110,7 @@ impl<'a> Plan<'a> {
     }
 
     /// Keeps what is due to a demand, and returns the licenses of which it has kept seats.
-    pub fn keep(&mut self, demand: &Demand<'a>) -> SmallVec<[LicenseId; 2]> {
+    pub fn keep(&mut self, demand: &Demand<'a>) -> SmallVec<LicenseId, 2> {
         let instance = demand.instance;
         let blocking_cap =
             demand.counts.iter().filter_map(|&(license, count)| self.now.blocking_cap(instance, license, count)).min();

@@ -63,8 +63,8 @@ impl<'a> Ranking<'a> {
     fn add(&mut self, demand: &Demand<'a>) -> u64 {
         let instance = demand.instance;
         let mut ahead = 0;
-        let mut scarce = SmallVec::<[_; 2]>::new();
-        let mut full_caps = SmallVec::<[_; 2]>::new();
+        let mut scarce = SmallVec::<_, 2>::new();
+        let mut full_caps = SmallVec::<_, 2>::new();
         for &(license, count) in &demand.counts {
             if self.plan.now.lacks_seats(instance, license, count) {
                 scarce.push(license);
@@ -125,7 +125,7 @@ impl<'a> Ranking<'a> {
     }
 
     /// The contests through which an instance can pass others that lack the same license.
-    fn parts_of_pool(&self, instance: &Instance, license: LicenseId) -> SmallVec<[Contest; 2]> {
+    fn parts_of_pool(&self, instance: &Instance, license: LicenseId) -> SmallVec<Contest, 2> {
         let is_reserved = |target: &RuleTarget| self.has_rule(instance.va, license, RuleKind::Reserve, target);
         let reservations = instance.targets().filter(is_reserved).map(|target| Contest::Reservation(license, target));
         let may_pass_jam = self.plan.is_jammed && instance.leased().next().is_some();

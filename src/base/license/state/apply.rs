@@ -49,7 +49,7 @@ pub(crate) struct Apply<'a> {
     pub now: Millis,
     pub before: Millis,
     /// Pools that have changed and are not settled yet ([`Apply::settle_pools`]), each with its shortage before.
-    pub unsettled: SmallVec<[(VirtualAccountId, LicenseId, u64); FEW]>,
+    pub unsettled: SmallVec<(VirtualAccountId, LicenseId, u64), FEW>,
     /// The changed pools with a shortage; see [`Apply::date_shortages`].
     pub short: Vec<(VirtualAccountId, LicenseId)>,
     /// The ends of terms that the changed pools have just learned of. They can explain a new shortage.

@@ -5,7 +5,7 @@ use crate::basics::{LicenseId, Reason, Refusal, at, inputs, invalid, refuse};
 use crate::history::Subject;
 use crate::messages::{EventValues, Text};
 use crate::state::{Apply, Done, Outcome};
-use smallvec::smallvec;
+use smallvec::SmallVec;
 
 impl Apply<'_> {
     pub fn label_license(&mut self, id: LicenseId, add: &[String], remove: &[String]) -> Done {
@@ -26,7 +26,7 @@ impl Apply<'_> {
                 labels: labels.iter().map(Text::new).collect(),
             };
             self.state.licenses.put(License { labels, ..license.clone() }, self.changes);
-            self.inform_about(account, values, smallvec![Subject::License(id)]);
+            self.inform_about(account, values, SmallVec::from([Subject::License(id)]));
         }
         Ok(Outcome::Done)
     }

@@ -11,7 +11,7 @@ use crate::frozen::sentence_erasure;
 use crate::history::{Severity, Subject};
 use crate::messages::{Address, EventValues, Product};
 use crate::state::{Apply, Done, Outcome};
-use smallvec::smallvec;
+use smallvec::SmallVec;
 
 impl Apply<'_> {
     pub fn create_token(&mut self, command: &Command, options: &CommandOptions) -> Done {
@@ -78,7 +78,7 @@ impl Apply<'_> {
         self.state.index.add_token(&token);
         self.state.tokens.put(token, self.changes);
         let days = (!options.never_expires).then_some(*expires_days);
-        let concerns = smallvec![Subject::VirtualAccount(*va), Subject::Token(id)];
+        let concerns = SmallVec::from([Subject::VirtualAccount(*va), Subject::Token(id)]);
         self.inform_about(account, EventValues::TokenCreated { token: id, days }, concerns);
         Ok(Outcome::Created(id.0))
     }
@@ -90,7 +90,7 @@ impl Apply<'_> {
             return Ok(Outcome::Done);
         }
         let va = self.va(token.va)?;
-        let (account, concerns) = (va.account, smallvec![Subject::VirtualAccount(va.id), Subject::Token(id)]);
+        let (account, concerns) = (va.account, SmallVec::from([Subject::VirtualAccount(va.id), Subject::Token(id)]));
         self.change_token(id, |token| {
             token.revoked = true;
             token.rejections.clear();
@@ -136,7 +136,7 @@ impl Apply<'_> {
             None => {}
         }
         let account = self.va(token.va)?.account;
-        let concerns = smallvec![Subject::VirtualAccount(token.va), Subject::Token(id)];
+        let concerns = SmallVec::from([Subject::VirtualAccount(token.va), Subject::Token(id)]);
         let values = EventValues::TokenExtended {
             token: id,
             expires: extended.expiry(),
@@ -157,7 +157,7 @@ impl Apply<'_> {
             return Ok(Outcome::Done);
         }
         let account = self.va(token.va)?.account;
-        let concerns = smallvec![Subject::VirtualAccount(token.va), Subject::Token(id)];
+        let concerns = SmallVec::from([Subject::VirtualAccount(token.va), Subject::Token(id)]);
         let (host, address) = match &options.host {
             Some(host) => (host.as_str(), options.source.as_deref().unwrap_or_default()),
             None => sentence_erasure::requester_parts(requester),

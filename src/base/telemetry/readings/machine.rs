@@ -17,7 +17,7 @@ pub fn of_machine(readings: &mut Readings, host: &Host) {
         readings.gauge("licraft_disk_size_bytes", "Size of the disk that holds the data", disk.disk_total as f64);
     }
     let Ok(pid) = sysinfo::get_current_pid() else { return };
-    let mut system = System::new();
+    let Ok(mut system) = System::new() else { return };
     let wanted = ProcessRefreshKind::nothing().with_cpu().with_memory();
     system.refresh_processes_specifics(ProcessesToUpdate::Some(&[pid]), false, wanted);
     let Some(process) = system.process(pid) else { return };

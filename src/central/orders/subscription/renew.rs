@@ -157,7 +157,9 @@ impl Update<'_, '_> {
         let (mut newer, mut was_overtaken) = (Vec::new(), false);
         for event in &mut state.quantities {
             if event.time <= time {
-                quantity = Some(event.quantity).filter(|_| event.from < end).or(quantity);
+                if event.from < end {
+                    quantity = Some(event.quantity);
+                }
                 continue;
             }
             if event.from < end && event.renewal_end > Some(end) {

@@ -70,7 +70,7 @@ impl<'a> Prober<'a> {
 
     pub async fn run(mut self) {
         let mut changes = self.replica.changes(Pace::Normal);
-        for round in 0.. {
+        for round in 0..=u64::MAX {
             let began = Instant::now();
             let rare = round % RARELY == 0;
             let misplaced = self.health.probing.lock().misplaced.is_some();

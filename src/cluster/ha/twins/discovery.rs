@@ -199,7 +199,7 @@ pub async fn watch(local: &Side<'_>) {
     let origin =
         origin.inspect_err(|error| tracing::warn!(%error, "not looking for the original of this restored server"));
     let origin: Vec<String> = origin.ok().flatten().unwrap_or_default();
-    for round in 0.. {
+    for round in 0..=u64::MAX {
         let places = candidates(local, &origin, round);
         let probes = places.iter().map(|place| async move {
             match ask(local, place, None).await {

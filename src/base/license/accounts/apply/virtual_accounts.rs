@@ -6,7 +6,7 @@ use crate::basics::{AccountId, Reason, Refusal, VirtualAccountId, at, inputs, re
 use crate::history::{DeletedKind, Subject};
 use crate::messages::EventValues;
 use crate::state::{Apply, Done, Outcome};
-use smallvec::smallvec;
+use smallvec::SmallVec;
 
 impl Apply<'_> {
     pub fn create_virtual_account(&mut self, account: AccountId, name: &str) -> Done {
@@ -19,7 +19,7 @@ impl Apply<'_> {
         let va = VirtualAccountId(self.next_id());
         self.add_virtual_account(va, account, name);
         let values = EventValues::VirtualAccountCreated { virtual_account: self.va(va)?.into() };
-        self.inform_about(account, values, smallvec![Subject::VirtualAccount(va)]);
+        self.inform_about(account, values, SmallVec::from([Subject::VirtualAccount(va)]));
         Ok(Outcome::Created(va.0))
     }
 
@@ -43,7 +43,7 @@ impl Apply<'_> {
         }
         self.alert_instances(id, self.state.failure_counts(id));
         let values = EventValues::VirtualAccountRenamed { before: (&va).into(), after: self.va(id)?.into() };
-        self.inform_about(va.account, values, smallvec![Subject::VirtualAccount(id)]);
+        self.inform_about(va.account, values, SmallVec::from([Subject::VirtualAccount(id)]));
         Ok(Outcome::Done)
     }
 
@@ -79,7 +79,7 @@ impl Apply<'_> {
         }
         self.drop_virtual_account(id);
         let values = EventValues::VirtualAccountDeleted { virtual_account: (&va).into() };
-        self.inform_about(va.account, values, smallvec![Subject::VirtualAccount(id)]);
+        self.inform_about(va.account, values, SmallVec::from([Subject::VirtualAccount(id)]));
         Ok(Outcome::Done)
     }
 

@@ -9,7 +9,7 @@ use crate::history::{Subject, Subjects};
 use crate::messages::{EventValues, GroupEntry, Rule, Text};
 use crate::state::{Apply, State};
 use crate::terms::OverUse;
-use smallvec::smallvec;
+use smallvec::SmallVec;
 
 /// The events of one rule file, and the members that one event names.
 const MAX_RULE_EVENTS: usize = 50;
@@ -81,7 +81,7 @@ impl State {
         let license = self.license(change.license);
         let name = license.map(|license| Text::new(&license.name));
         let values = EventValues::RuleChanged { virtual_account: va.into(), license: name, before, after };
-        let mut concerns: Subjects = smallvec![Subject::VirtualAccount(va.id)];
+        let mut concerns: Subjects = SmallVec::from([Subject::VirtualAccount(va.id)]);
         concerns.extend(license.map(|license| Subject::License(license.id)));
         Some(RuleEvent { account: va.account, values, concerns })
     }
@@ -89,7 +89,7 @@ impl State {
     fn overage_event(&self, id: LicenseId, limit: OverUse) -> Option<RuleEvent> {
         let license = self.license(id).filter(|license| license.overage_limit != limit)?;
         let values = EventValues::OverageLimitChanged { license: Text::new(&license.name), limit };
-        Some(RuleEvent { account: license.account, values, concerns: smallvec![Subject::License(id)] })
+        Some(RuleEvent { account: license.account, values, concerns: SmallVec::from([Subject::License(id)]) })
     }
 
     fn group_event(&self, GroupChange { va, name, add, remove }: &GroupChange) -> Option<RuleEvent> {
@@ -107,14 +107,14 @@ impl State {
             removed: first_members(remove),
             removed_count: remove.len() as u64,
         };
-        Some(RuleEvent { account: va.account, values, concerns: smallvec![Subject::VirtualAccount(va.id)] })
+        Some(RuleEvent { account: va.account, values, concerns: SmallVec::from([Subject::VirtualAccount(va.id)]) })
     }
 
     fn deletion_event(&self, id: GroupId) -> Option<RuleEvent> {
         let group = self.allocation_group(id)?;
         let va = self.virtual_account(group.va)?;
         let values = EventValues::GroupDeleted { virtual_account: va.into(), group: Text::new(&group.name) };
-        Some(RuleEvent { account: va.account, values, concerns: smallvec![Subject::VirtualAccount(va.id)] })
+        Some(RuleEvent { account: va.account, values, concerns: SmallVec::from([Subject::VirtualAccount(va.id)]) })
     }
 }
 

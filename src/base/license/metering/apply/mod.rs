@@ -9,7 +9,7 @@ use crate::messages::{EventValues, LicenseCount, Product, Text};
 use crate::products::{MAX_INSTANCES, Udi, check_udi, instance_name};
 use crate::state::{Apply, Done, Outcome};
 use crate::tokens::Token;
-use smallvec::smallvec;
+use smallvec::SmallVec;
 use std::collections::BTreeMap;
 
 impl Apply<'_> {
@@ -78,7 +78,11 @@ impl Apply<'_> {
         }
         if known.as_ref().is_none_or(|known| known.key_hash != report.key_hash) {
             let product = Product::on(instance_name(report.host_name.as_deref(), &report.udi));
-            self.inform_about(account, EventValues::FirstReport { product }, smallvec![Subject::VirtualAccount(va)]);
+            self.inform_about(
+                account,
+                EventValues::FirstReport { product },
+                SmallVec::from([Subject::VirtualAccount(va)]),
+            );
         }
         let new = || Reporter {
             account,

@@ -10,7 +10,7 @@ use crate::history::Subject;
 use crate::messages::{EventValues, Text, VirtualAccountName};
 use crate::state::{Apply, Done, Outcome, State};
 use crate::terms::{Term, normal};
-use smallvec::smallvec;
+use smallvec::SmallVec;
 use std::sync::Arc;
 
 impl Apply<'_> {
@@ -76,7 +76,7 @@ impl Apply<'_> {
                     before,
                     after,
                 };
-                let concerns = smallvec![Subject::License(license.id), Subject::VirtualAccount(va.id)];
+                let concerns = SmallVec::from([Subject::License(license.id), Subject::VirtualAccount(va.id)]);
                 self.inform_about(license.account, values, concerns);
             }
         }
@@ -245,7 +245,8 @@ impl Apply<'_> {
             from: source,
             to: target,
         };
-        let concerns = smallvec![Subject::License(license), Subject::VirtualAccount(from), Subject::VirtualAccount(to)];
+        let concerns =
+            SmallVec::from([Subject::License(license), Subject::VirtualAccount(from), Subject::VirtualAccount(to)]);
         self.inform_about(account, values, concerns);
         Ok(Outcome::Done)
     }

@@ -17,7 +17,7 @@ use crate::products::{
 };
 use crate::state::{Apply, Done, Outcome};
 use crate::tokens::Token;
-use smallvec::smallvec;
+use smallvec::SmallVec;
 use std::sync::Arc;
 
 impl Apply<'_> {
@@ -339,7 +339,7 @@ impl Apply<'_> {
 
 impl Registered {
     fn subjects(&self) -> Subjects {
-        smallvec![Subject::Instance(self.instance), Subject::VirtualAccount(self.va)]
+        SmallVec::from([Subject::Instance(self.instance), Subject::VirtualAccount(self.va)])
     }
 }
 

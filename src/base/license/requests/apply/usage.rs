@@ -131,7 +131,7 @@ impl Apply<'_> {
         sender: &Sender,
         admission: &Admission,
     ) {
-        let mut changes: SmallVec<[_; FEW]> = differences(&instance.usage, wanted).collect();
+        let mut changes: SmallVec<_, FEW> = differences(&instance.usage, wanted).collect();
         // What is released can cover the others.
         changes.sort_by_key(|(_, before, after)| after > before);
         let mut decided = Counts::new();
