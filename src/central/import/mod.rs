@@ -5,6 +5,7 @@ mod apply;
 mod buyers;
 mod columns;
 mod dates;
+mod encoding;
 mod export;
 mod identity;
 mod numbers;
@@ -67,7 +68,7 @@ impl Reading {
             ("decimal", "point") => self.decimal = Some('.'),
             ("decimal", "comma") => self.decimal = Some(','),
             ("decimal", _) => return Err("decimal is point or comma".into()),
-            ("encoding", _) if sheet::code_page(value).is_some() => self.encoding = Some(value.to_owned()),
+            ("encoding", _) if encoding::named(value).is_some() => self.encoding = Some(value.to_owned()),
             ("encoding", _) => return Err(format!("{value:?} is not an encoding such as windows-1252 or shift_jis")),
             ("sheet", _) => self.sheet = Some(value.to_owned()),
             ("similar", "add" | "skip") => self.add_similar = Some(value == "add"),

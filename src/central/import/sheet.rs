@@ -1,13 +1,13 @@
-//! Finds the encoding, the separator, the header and the cells of a file.
+//! Finds the separator, the header and the cells of a file.
 
-use super::report::{Report, quoted};
-use super::{MAX_FILE, Reading, columns, export, workbook};
-use encoding_rs::Encoding;
+use super::report::Report;
+use super::{MAX_FILE, Reading, columns, encoding, export, workbook};
 use input::Unusable;
 use std::cmp::Reverse;
+use std::io::Read;
 
 /// The first is in no text. It is for a file of one column, whose commas a spreadsheet may not have quoted.
-const SEPARATORS: [char; 5] = ['\0', ',', ';', '\t', '|'];
+const SEPARATORS: [u8; 5] = *b"\0,;\t|";
 /// The header is among so many rows with content.
 pub const TOP: usize = 50;
 /// Other changes wait during an import.
@@ -15,25 +15,10 @@ pub const MAX_ROWS: usize = 100_000;
 /// The most that a spreadsheet has. Each cell costs memory, even an empty one.
 pub const MAX_COLUMNS: usize = 16_384;
 
-/// What the type "CSV" of Excel is on the systems of the world. The first [`LATIN`] ones share many letters.
-const CODE_PAGES: [(&str, &str); 15] = [
-    ("windows-1252", "Western"),
-    ("windows-1250", "Central European"),
-    ("windows-1254", "Turkish"),
-    ("windows-1257", "Baltic"),
-    ("macintosh", "Western, Mac"),
-    ("windows-1251", "Cyrillic"),
-    ("windows-1253", "Greek"),
-    ("windows-1255", "Hebrew"),
-    ("windows-1256", "Arabic"),
-    ("windows-1258", "Vietnamese"),
-    ("windows-874", "Thai"),
-    ("shift_jis", "Japanese"),
-    ("gbk", "Simplified Chinese"),
-    ("big5", "Traditional Chinese"),
-    ("euc-kr", "Korean"),
-];
-const LATIN: usize = 4;
+const UNCLOSED_QUOTE: &str = "a quote opens here and never closes; save the file again";
+const STRAY_QUOTE: &str =
+    "a quote opens here and hides the rows up to the next quote; remove it, or replace a ditto mark with its value";
+const SPACE_BEFORE_QUOTE: &str = "there is a space before the quote that opens this cell; remove the space";
 
 /// What the text of a workbook's cell does not show.
 #[derive(Clone, Copy)]
@@ -59,10 +44,8 @@ pub struct Record {
     pub flaws: Vec<(usize, Flaw)>,
     /// Whether missing cells at its end are empty. In a CSV file, they may have been cut off.
     pub is_whole: bool,
-    /// Its last cell starts with a quote that never ends.
-    unclosed: bool,
-    /// The first cell whose quotes enclose other rows by accident.
-    stray_quote: Option<usize>,
+    /// The first cell with a misplaced quote, and the error message.
+    misquoted: Option<(usize, &'static str)>,
 }
 
 impl Record {
@@ -88,11 +71,12 @@ pub fn read(file: &[u8], reading: &Reading, report: &mut Report) -> Option<(Reco
     let found = if workbook::is_one(file) {
         with_header(workbook::read(file, reading, report)?, reading)
     } else {
-        let text = decode(file, reading, report)?;
-        match export::order_book(&text) {
-            Some(records) => with_header(records.map_err(|why| report.fail(None, None, why)).ok()?, reading),
+        let text = encoding::decode(file, reading, report)?;
+        let found = match export::order_book(&text) {
+            Some(records) => records.map(|records| with_header(records, reading)),
             None => separated(&text, reading),
-        }
+        };
+        found.map_err(|why| report.fail(None, None, why)).ok()?
     };
     let Some((header, all)) = found else {
         report.fail(None, None, "the file is empty");
@@ -107,20 +91,14 @@ pub fn read(file: &[u8], reading: &Reading, report: &mut Report) -> Option<(Reco
     if above.len() > 1 {
         report.note(format!("The header is row {}. The rows above it are not read.", header.number));
     }
-    for row in &rows {
-        if let Some(index) = row.stray_quote {
-            let message = "a quote opens here and hides the rows up to the next quote; remove it, or replace a ditto \
-                           mark with its value";
+    for row in std::iter::once(&header).chain(&rows) {
+        if let Some((index, message)) = row.misquoted {
             report.fail(Some(row.number), Some(columns::letter(index)), message);
         }
     }
-    let last = rows.last().unwrap_or(&header);
-    if last.unclosed {
-        let column = columns::letter(last.cells.len() - 1);
-        report.fail(Some(last.number), Some(column), "a quote opens here and never closes; save the file again");
-    } else if rows.len() > MAX_ROWS {
+    if rows.len() > MAX_ROWS {
         report.fail(None, None, format!("the file has more than {MAX_ROWS} rows; import it in parts"));
-    } else if rows.is_empty() {
+    } else if rows.is_empty() && header.misquoted.is_none() {
         report.fail(Some(header.number), None, "there is no row below this header");
     }
     // Files that were joined have it several times.
@@ -130,15 +108,21 @@ pub fn read(file: &[u8], reading: &Reading, report: &mut Report) -> Option<(Reco
 }
 
 /// The header and all rows of a CSV file.
-fn separated(text: &str, reading: &Reading) -> Option<(Record, Vec<Record>)> {
+fn separated(text: &str, reading: &Reading) -> Result<Option<(Record, Vec<Record>)>, String> {
     // Excel obeys this line, and does not show it.
     let (separators, text) = match text.strip_prefix("sep=").and_then(|rest| rest.split_once('\n')) {
-        Some((named, rest)) => (vec![named.chars().next().unwrap_or('\t')], rest),
+        Some((named, rest)) => (vec![named.bytes().next().unwrap_or(b'\t')], rest),
         None => (SEPARATORS.to_vec(), text),
     };
-    let tops = separators.into_iter().flat_map(|by| records(text, by).take(TOP).map(move |record| (by, record)));
-    let (separator, header) = find_header(&tops.collect::<Vec<_>>(), reading)?.clone();
-    Some((header, records(text, separator).take(TOP + MAX_ROWS + 1).collect()))
+    if !separators.is_ascii() {
+        return Err("the separator after \"sep=\" is not ASCII; save the file with commas or semicolons".into());
+    }
+    let mut tops = Vec::new();
+    for separator in separators {
+        tops.extend(records(text, separator, TOP)?.into_iter().map(|record| (separator, record)));
+    }
+    let Some((separator, header)) = find_header(&tops, reading) else { return Ok(None) };
+    Ok(Some((header.clone(), records(text, *separator, TOP + MAX_ROWS + 1)?)))
 }
 
 /// The header and all rows of a table that needs no separator. Cells right of the header are in untitled columns.
@@ -151,7 +135,7 @@ fn with_header(records: Vec<Record>, reading: &Reading) -> Option<(Record, Vec<R
 
 /// The row with the most known titles, unless it is data below a header in another language. `tops` has the first rows
 /// as each separator splits them.
-fn find_header<'a>(tops: &'a [(char, Record)], reading: &Reading) -> Option<&'a (char, Record)> {
+fn find_header<'a>(tops: &'a [(u8, Record)], reading: &Reading) -> Option<&'a (u8, Record)> {
     let known = |record: &Record| record.filled().filter(|title| columns::is_known(title, reading)).count();
     let width = |record: &Record| record.filled().count();
     let has_number = |record: &Record| record.filled().any(|cell| is_number(cell));
@@ -172,95 +156,58 @@ fn find_header<'a>(tops: &'a [(char, Record)], reading: &Reading) -> Option<&'a 
     headers.min_by_key(|(_, record)| Reverse(width(record))).or(Some(best))
 }
 
-pub fn code_page(name: &str) -> Option<&'static Encoding> {
-    Encoding::for_label_no_replacement(name.as_bytes())
-}
-
-fn decode(file: &[u8], reading: &Reading, report: &mut Report) -> Option<String> {
-    let why = match input::text::decode(file) {
-        Ok(text) => return Some(text),
-        Err(Unusable::Encoding(line)) => return decode_code_page(file, line, reading, report),
-        Err(Unusable::Kind { kind, .. }) => {
-            format!("this is {kind}; save the sheet as .xlsx without a password, or as \"CSV UTF-8\"")
+/// The first rows with content, up to `limit`.
+fn records(text: &str, separator: u8, limit: usize) -> Result<Vec<Record>, String> {
+    // The reader accepts a quote that never closes. Only such a row takes in both of these line ends.
+    let padded = text.as_bytes().chain(&b"\n\n"[..]);
+    let mut reader =
+        csv::ReaderBuilder::new().has_headers(false).flexible(true).delimiter(separator).from_reader(padded);
+    let mut fields = csv::StringRecord::new();
+    let mut records = Vec::new();
+    let mut number = 0;
+    let mut start = 0;
+    while records.len() < limit && reader.read_record(&mut fields).map_err(|why| why.to_string())? {
+        let end = usize::try_from(reader.position().byte()).unwrap_or(usize::MAX);
+        let source = &text[start..end.min(text.len())];
+        start = end;
+        // The reader skips empty lines, but a spreadsheet numbers them.
+        number += 1 + source.bytes().take_while(|byte| *byte == b'\n').count() as u64;
+        let cells: Vec<String> = fields.iter().take(MAX_COLUMNS + 1).map(value).collect();
+        let misquoted = if end > text.len() + 1 {
+            Some((cells.len() - 1, UNCLOSED_QUOTE))
+        } else {
+            misquoted(source, &fields, separator.into(), &cells)
+        };
+        let record = Record { number, cells, misquoted, ..Record::default() };
+        if record.filled().next().is_some() || fields.len() > MAX_COLUMNS {
+            records.push(record);
         }
-        Err(why) => why.to_string(),
-    };
-    report.fail(None, None, why);
-    None
-}
-
-/// Takes a code page by itself only for Latin words that are the same in all of them.
-fn decode_code_page(file: &[u8], line: usize, reading: &Reading, report: &mut Report) -> Option<String> {
-    let read = |name: &str| code_page(name)?.decode_without_bom_handling_and_without_replacement(file);
-    if let Some(name) = &reading.encoding {
-        let text = read(name).map(|text| input::text::clean(&text));
-        if text.is_none() {
-            report.fail(None, None, format!("the file is not in {name}; save it with the type \"CSV UTF-8\""));
-        }
-        return text;
     }
-    let western = read(CODE_PAGES[0].0);
-    let latin = file.split(u8::is_ascii).all(|others| others.len() <= 2);
-    if latin && CODE_PAGES[1..LATIN].iter().all(|(name, _)| read(name) == western) {
-        let text = western.map(|text| input::text::clean(&text));
-        text.iter().for_each(|text| report.note(format!("The file is read as windows-1252: {}.", examples(text))));
-        return text;
-    }
-    let choices = CODE_PAGES
-        .into_iter()
-        .filter_map(|(name, region)| Some((name.to_owned(), format!("{} ({region})", examples(&read(name)?)))));
-    report.ask("encoding", format!("Line {line} is not in UTF-8. Which spelling is right?"), choices);
-    None
+    Ok(records)
 }
 
-/// The first cells with letters that depend on the code page.
-fn examples(text: &str) -> String {
-    let cells = text.split([',', ';', '\t', '"', '\r', '\n']).filter(|cell| !cell.is_ascii());
-    let mut seen = std::collections::BTreeSet::new();
-    cells.filter(|cell| seen.insert(*cell)).take(3).map(quoted).collect::<Vec<_>>().join(", ")
-}
-
-/// The rows with content (RFC 4180). The crate `csv` neither counts empty rows nor reports a quote without an end.
-fn records(text: &str, separator: char) -> impl Iterator<Item = Record> {
-    let mut chars = text.chars().peekable();
-    let all = (1..).map_while(move |number| {
-        chars.peek()?;
-        let (mut cells, mut cell, mut inside, mut begun) = (Vec::new(), String::new(), false, false);
-        let mut multiline = Vec::new();
-        while let Some(c) = chars.next() {
-            match c {
-                // The file will be refused, so its rest does not matter. The mark keeps the row from counting as empty.
-                _ if cells.len() == MAX_COLUMNS => {
-                    chars.by_ref().for_each(drop);
-                    cell.push('…');
-                }
-                '"' if inside && chars.next_if_eq(&'"').is_some() => cell.push('"'),
-                '"' if inside && cell.contains('\n') => {
-                    let next = chars.clone().find(|next| *next != ' ');
-                    let ends_cell = next.is_none_or(|next| next == separator || next == '\n');
-                    multiline.push((cells.len(), cell.clone(), ends_cell));
-                    inside = false;
-                }
-                '"' if inside || !begun => (inside, begun) = (!inside, true),
-                '\n' if !inside => break,
-                _ if c == separator && !inside => {
-                    cells.push(value(&cell));
-                    cell.clear();
-                    begun = false;
-                }
-                _ => {
-                    begun |= !c.is_whitespace();
-                    cell.push(c);
-                }
-            }
+/// The reader accepts quotes anywhere. Where that changes the rows or the columns, `source` must have the field as a
+/// spreadsheet quotes it.
+fn misquoted(
+    mut source: &str,
+    fields: &csv::StringRecord,
+    separator: char,
+    cells: &[String],
+) -> Option<(usize, &'static str)> {
+    for (index, field) in fields.iter().enumerate().take(MAX_COLUMNS) {
+        let has_lines = field.contains('\n');
+        let has_space_before_quote = field.starts_with(char::is_whitespace) && field.trim_start().starts_with('"');
+        if !has_lines && !has_space_before_quote {
+            continue;
         }
-        cells.push(value(&cell));
-        cells.shrink_to_fit();
-        let stray = multiline.iter().find(|(_, text, ends_cell)| !ends_cell || encloses_rows(text, separator, &cells));
-        let stray_quote = stray.map(|(index, ..)| *index);
-        Some(Record { number, cells, unclosed: inside, stray_quote, ..Record::default() })
-    });
-    all.filter(|record| record.filled().next().is_some())
+        match source.split_once(&field.trim_end().replace('"', "\"\"")) {
+            Some(_) if has_lines && encloses_rows(field, separator, cells) => return Some((index, STRAY_QUOTE)),
+            Some((_, rest)) => source = rest,
+            None if has_lines => return Some((index, STRAY_QUOTE)),
+            None => return Some((index, SPACE_BEFORE_QUOTE)),
+        }
+    }
+    None
 }
 
 /// Whether the quoted lines in a cell of `row` are rows of the table, and not a note or an address.

@@ -52,6 +52,9 @@ fn an_operator_imports_500_customers_and_adds_a_webhook() {
         std::fs::write(&file, content).unwrap();
         browser.fill("#file", file.to_str().unwrap());
         browser.press("Check file");
+        browser.until_says("Line 4 is not in UTF-8. Which spelling is right?");
+        browser.click("option[value='encoding:windows-1252']");
+        browser.press("Continue");
         browser.until_says("Which day is \"03.04.2999\" in row 4, column E (Last day)?");
     };
     let answer = || {

@@ -189,7 +189,8 @@ fn the_spreadsheets_of_all_countries_give_the_same() {
                 "row": 5, "kind": "order", "smart_account": "Müller", "virtual_account": "Default", "reference": null,
                 "tag": "X", "quantity": 1200, "first_day": "2030-01-10", "last_day": "2030-12-31",
             }]);
-            assert_eq!(preview(&shop, file, &[]), expected, "{text}");
+            // A file in Unicode ignores the answer.
+            assert_eq!(preview(&shop, file, &[("encoding", "windows-1252")]), expected, "{text}");
         }
     }
     assert_eq!(preview(&shop, "Customer\nAcme, Inc.", &[])[0]["smart_account"], "Acme, Inc.");
@@ -219,6 +220,51 @@ fn what_can_be_read_in_two_ways_is_a_question() {
     has_errors(&mixed, &["row 3, column D (End): \"04/13/2031\" is not day-first"]);
     assert_eq!(send(&shop, file(b"Laufzeit\nA;X;1;12"), &[], true).questions.len(), 1);
     assert_eq!(send(&shop, file(b"Notes;Days\nA;X;1;call;9"), &[], true).notes, ["Column D (Notes) is not read."]);
+}
+
+#[test]
+fn a_code_page_is_proposed_but_never_assumed() {
+    let shop = Shop::new();
+    for (names, proposal, shown) in [
+        (&b"M\xfcller\r\nK\xf6ln"[..], "windows-1252", "\"Müller\", \"Köln\""),
+        (b"\xd0\xee\xec\xe0\xf8\xea\xe0 \xcc\xee\xf1\xea\xe2\xe0", "windows-1251", "\"Ромашка Москва\""),
+        (b"\x83\x65\x83\x58\x83\x67\x8a\x94\x8e\xae\x89\xef\x8e\xd0", "shift_jis", "\"テスト株式会社\""),
+    ] {
+        let report = send(&shop, [b"Customer\r\n", names].concat(), &[], false);
+        asks(&report, ("encoding", proposal));
+        let [first, others @ ..] = &report.questions[0].choices[..] else { panic!("{report:#?}") };
+        assert_eq!([&first.value, &first.text], [proposal, &format!("{shown} (most likely)")]);
+        assert!(others.iter().all(|other| !other.text.starts_with(shown)), "{others:#?}");
+    }
+    asks(&send(&shop, b"Customer\rM\x9fller", &[], false), ("encoding", "macintosh"));
+    let ascii_first = send(&shop, b"Customer\nA\n\xfc", &[("encoding", "utf-8")], false);
+    has_errors(&ascii_first, &["the file is not in utf-8"]);
+    has_errors(&send(&shop, b"\xef\xbb\xbfCustomer\nM\xfcller", &[], false), &["line 2 has a character that is not"]);
+
+    let unmarked: Vec<_> = "Customer\nMüller".encode_utf16().flat_map(u16::to_le_bytes).collect();
+    has_errors(&send(&shop, &unmarked, &[], false), &["this is neither an .xlsx workbook nor text in UTF-8"]);
+    assert_eq!(preview(&shop, unmarked, &[("encoding", "utf-16le")])[0]["smart_account"], "Müller");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_command_and_rest_ask_for_the_code_page() {
+    let central = Central::start().await;
+    let path = central.dir.path().join("customers.csv");
+    std::fs::write(&path, b"Customer\r\nM\xfcller\r\n").unwrap();
+    let run = |args: &[&str]| central_cli(&central.home(), &[&["import", path.to_str().unwrap()], args].concat());
+    let (code, _, said) = run(&["--yes"]);
+    assert!(code == 1 && said.contains("--encoding windows-1252: \"Müller\" (most likely)"), "{said}");
+    assert_eq!(run(&["--yes", "--encoding", "windows-1252"]).0, 0);
+
+    let rest = rest::Rest::new(&central, &[]);
+    let post = async |query: &str| {
+        let request = rest.request("POST", &format!("/import?dry_run=true{query}")).header("content-type", "text/csv");
+        let response = request.body(std::fs::read(&path).unwrap()).send().await.unwrap();
+        (response.status().as_u16(), response.json::<Value>().await.unwrap())
+    };
+    let (status, problem) = post("").await;
+    assert!(status == 422 && problem["import"]["questions"][0]["choices"][0]["value"] == "windows-1252", "{problem}");
+    assert_eq!(post("&encoding=windows-1252").await.1["import"]["known_rows"], 1);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -262,6 +308,17 @@ fn a_stray_quote_hides_no_rows() {
     }
     let valid = file(["\"call\nAnn; Bob; Cy; Di\"", "\"\"\"\"", "19\" rack"]);
     assert_eq!(preview(&shop, valid, &[("column", "Notes=ignore")]).as_array().unwrap().len(), 3);
+}
+
+#[test]
+fn a_quote_after_a_space_is_an_error_unless_the_cell_is_quoted() {
+    let shop = Shop::new();
+    let file = |customer: &str| format!("License,Quantity,Customer\n\nX,1,{customer}");
+    for customer in [" \"Acme\"", " \"Acme, Inc.\""] {
+        has_errors(&send(&shop, file(customer), &[], false), &["row 3, column C: there is a space before the quote"]);
+    }
+    assert_eq!(preview(&shop, file("\" \"\"Nord\"\" AG\""), &[])[0]["smart_account"], "\"Nord\" AG");
+    assert_eq!(preview(&shop, file("\"Acme\n\""), &[])[0]["smart_account"], "Acme");
 }
 
 #[test]
