@@ -238,8 +238,11 @@ fn verify(args: &VerifyArgs, context: &Context) -> Result<ExitCode, CliError> {
         let failed = CliError::failed(format!("{} cannot be used", file.display())).because(error.to_string());
         match error {
             BackupError::WrongPassphrase => failed.hint("use the passphrase of this backup"),
+            BackupError::NotABackup => {
+                failed.hint("check that it is the right file, and unpack it if it is an archive")
+            }
             // The error says it.
-            BackupError::UnknownFormat { .. } | BackupError::Older(_) | BackupError::OtherKind(_) => failed,
+            BackupError::UnknownFormat { .. } | BackupError::Older(_) => failed,
             _ => failed.hint("use another backup"),
         }
     })?;

@@ -52,7 +52,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
             return Err(CliError::usage("the invitation is missing")
                 .hint("ask your vendor for one, and give it as an argument or in LICRAFT_INVITATION"));
         }
-        "-" => mail_text(&super::files::bytes(Path::new("-"), input::pem::MAX_FILE)?),
+        "-" => super::files::read(Path::new("-"), input::pem::MAX_FILE, mail_text)?,
         given => given.to_owned(),
     };
     if is_interactive() && !args.yes.yes {
@@ -85,8 +85,8 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
 }
 
 /// An invitation is ASCII, so the encoding of the mail around it does not matter.
-fn mail_text(bytes: &[u8]) -> String {
-    input::text::decode(bytes).unwrap_or_else(|_| String::from_utf8_lossy(bytes).into_owned())
+fn mail_text(bytes: &[u8]) -> Result<String, input::Unusable> {
+    Ok(input::text::clean(&input::text::lossy(bytes)?))
 }
 
 /// Anyone can write an invitation, so only the fingerprint tells whose it is.

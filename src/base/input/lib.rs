@@ -5,7 +5,6 @@ pub mod duration;
 pub mod file;
 pub mod idempotency;
 pub mod json;
-mod kind;
 pub mod list;
 #[cfg(feature = "names")]
 pub mod name;
@@ -17,8 +16,6 @@ mod tests;
 pub mod text;
 pub mod typed;
 
-pub use kind::refuse_other_kinds;
-
 /// Why a file cannot be used. It never contains a part of the content, which may be a secret.
 #[derive(Debug, thiserror::Error)]
 pub enum Unusable {
@@ -28,7 +25,9 @@ pub enum Unusable {
     TooLarge(usize),
     #[error("this is {kind}; {advice}")]
     Kind { kind: &'static str, advice: &'static str },
-    #[error("line {0} has a character that is neither UTF-8 nor UTF-16; save the file as UTF-8")]
+    #[error("this is not a text file in UTF-8; check that it is the right file, and save it as plain text in UTF-8")]
+    NotText,
+    #[error("line {0} has a character that is not valid Unicode; save the file as UTF-8")]
     Encoding(usize),
     #[error("it has {0} lines of text, and a secret is one line; remove the others")]
     Lines(usize),

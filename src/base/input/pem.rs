@@ -34,8 +34,7 @@ pub fn or_text(bytes: &[u8]) -> Result<String, Unusable> {
         // Windows has this label for PKCS#7 too, so readers go by the content.
         return Ok(format!("-----BEGIN CERTIFICATE-----\n{}\n-----END CERTIFICATE-----", STANDARD.encode(bytes)));
     }
-    let plain = text::plain(bytes)?;
-    match String::from_utf8_lossy(&plain) {
+    match text::lossy(bytes)? {
         // The encoding of the remarks around the blocks does not matter.
         pem if pem.contains(BEGIN) => Ok(text::clean(&pem)),
         _ => text::decode(bytes),
@@ -50,8 +49,7 @@ pub fn blocks(bytes: &[u8]) -> Result<Vec<Block>, Unusable> {
     if is_der(bytes) {
         return Ok(vec![Block { label: String::new(), cipher: None, der: Zeroizing::new(bytes.to_vec()) }]);
     }
-    let plain = text::plain(bytes)?;
-    let mut text = Zeroizing::new(String::from_utf8_lossy(&plain).replace(typed::is_dash, "--"));
+    let mut text = Zeroizing::new(text::lossy(bytes)?.replace(typed::is_dash, "--"));
     // JSON and environment variables have their line ends like this.
     for escape in ["\\r", "\\n"] {
         text = Zeroizing::new(text.replace(escape, "\n"));

@@ -32,7 +32,7 @@ pub fn line(bytes: &[u8]) -> Result<Zeroizing<String>, Unusable> {
 /// # Errors
 /// When the file is not text.
 pub fn verbatim(bytes: &[u8]) -> Result<Zeroizing<String>, Unusable> {
-    let Some(text) = str::from_utf8(bytes).ok().filter(|text| !text.starts_with('\0')) else { return phrase(bytes) };
+    let Ok(text) = str::from_utf8(bytes) else { return phrase(bytes) };
     let text = text.strip_suffix('\n').unwrap_or(text);
     Ok(Zeroizing::new(text.strip_suffix('\r').unwrap_or(text).to_owned()))
 }

@@ -1,14 +1,18 @@
 use super::*;
+use std::assert_matches;
 use std::path::Path;
 
 #[test]
 fn a_file_that_cannot_be_used_gets_its_cause() {
     let said = |bytes: &[u8]| secret::line(bytes).unwrap_err().to_string();
-    assert!(said(b"PK\x03\x04\x0a\0").starts_with("this is a ZIP archive; unpack it"));
-    assert!(said(b"<!DOCTYPE html>").starts_with("this is a web page"));
-    assert!(said(b"\x30\x82\x01\x00").starts_with("this is a certificate or a key"));
-    assert!(said(b"\0\0\0\0").starts_with("this is not a text file"));
-    assert!(said(b"\r\nM\xfcller").starts_with("line 2 has a character that is neither"));
+    // An archive, a certificate, UTF-16 without its mark, and UTF-32.
+    for file in [&b"PK\x03\x04\x0a\0"[..], b"\x30\x82\x01\x00", b"a\0b\0", b"\0a\0b", b"\xff\xfe\0\0a\0\0\0"] {
+        assert_matches!(secret::line(file), Err(Unusable::NotText), "{}", file.escape_ascii());
+    }
+    // A code page, also after a mark, and UTF-16 with half a character or half a surrogate pair.
+    for file in [&b"\r\nM\xfcller"[..], b"\xef\xbb\xbf\n\xfc", b"\xff\xfe\n\0a", b"\xfe\xff\0\n\xd8\0\0a"] {
+        assert_eq!(said(file), "line 2 has a character that is not valid Unicode; save the file as UTF-8");
+    }
     assert!(said(b"ann\n\nsecret\n").starts_with("it has 2 lines"));
     assert!(matches!(file::stream(std::io::repeat(b'a'), 9), Err(Unusable::TooLarge(9))));
     assert_eq!(file::stream(&b"123"[..], 3).unwrap(), b"123");
@@ -20,6 +24,7 @@ fn only_what_is_around_the_lines_is_removed() {
     let text = "\u{feff}a \u{feff}b \r\r\n\r\n\u{feff}  c\t\rd\n \n\u{1a}";
     assert_eq!(text::decode(text.as_bytes()).unwrap(), "a \u{feff}b\n\n  c\nd");
     assert_eq!(text::decode(b"\xff\xfe\xfc\0\r\0\n\0").unwrap(), "ü");
+    assert_eq!(text::decode(b"\xfe\xff\0\xfc\0\r\0\n").unwrap(), "ü");
     assert_eq!(*secret::line(b"\n \"a  b\" \n\n").unwrap(), "\"a  b\"");
     assert_eq!(text::signed(b"> {\"a\r\n> b\": \r\n> 1}").unwrap(), "{\"ab\":1}");
     assert_eq!(text::spellings(b"\0\r\n\0"), [b"\0\r\n\0"]);
@@ -76,9 +81,9 @@ fn a_shell_reads_each_word_as_it_was() {
 fn a_signed_file_that_is_cut_anywhere_is_incomplete() {
     let whole = r#"{"payload":"a\"}","proofs":[{"b":"{"}],"signature":"c"}"#;
     let utf16: Vec<u8> = format!("\u{feff}{whole}").encode_utf16().flat_map(u16::to_le_bytes).collect();
-    for file in [whole.as_bytes(), utf16.as_slice()] {
+    for (file, unit) in [(whole.as_bytes(), 1), (utf16.as_slice(), 2)] {
         assert_eq!(text::signed(file).unwrap(), whole);
-        for length in 4..file.len() {
+        for length in (4..file.len()).step_by(unit) {
             assert!(text::signed(&file[..length]).unwrap_err().to_string().contains("incomplete"), "{length}");
         }
     }

@@ -1,48 +1,55 @@
-//! Text in the encodings and with the line ends of any system.
+//! Text in Unicode, with the line ends of any system.
 
-use crate::{Unusable, kind, pem, typed};
+use crate::{Unusable, typed};
+use encoding_rs::{Encoding, UTF_8};
 use std::borrow::Cow;
 
 /// The byte order mark.
 pub const BOM: &str = "\u{feff}";
 
-/// The same characters in UTF-8, without a byte order mark. Bytes that are not UTF-16 are not checked.
-#[must_use]
-pub fn utf8(bytes: &[u8]) -> Cow<'_, [u8]> {
-    let (little, units) = match bytes {
-        [0xff, 0xfe, rest @ ..] => (true, rest),
-        [0xfe, 0xff, rest @ ..] => (false, rest),
-        [1..=0xff, 0, 1..=0xff, 0, ..] => (true, bytes),
-        [0, 1..=0xff, 0, 1..=0xff, ..] => (false, bytes),
-        _ => return bytes.strip_prefix(BOM.as_bytes()).unwrap_or(bytes).into(),
-    };
-    let (pairs, odd) = units.as_chunks::<2>();
-    let units = pairs.iter().map(|pair| if little { u16::from_le_bytes(*pair) } else { u16::from_be_bytes(*pair) });
-    match char::decode_utf16(units).collect::<Result<String, _>>() {
-        Ok(text) if odd.trim_ascii().is_empty() => text.into_bytes().into(),
-        _ => bytes.into(),
-    }
-}
-
-/// As [`utf8`], but refuses what is not text.
-pub(crate) fn plain(bytes: &[u8]) -> Result<Cow<'_, [u8]>, Unusable> {
-    kind::refuse_other_kinds(bytes)?;
-    let text = utf8(bytes);
-    if text.iter().any(|byte| *byte < b'\t') {
-        let kind = if pem::is_der(bytes) { "a certificate or a key" } else { "not a text file" };
-        return Err(Unusable::Kind { kind, advice: kind::OTHER });
+/// The characters of a file, in the encoding that its byte order mark names, or else in `encoding`.
+///
+/// # Errors
+/// When it is not text, or not valid in that encoding.
+pub fn in_encoding<'a>(bytes: &'a [u8], encoding: &'static Encoding) -> Result<Cow<'a, str>, Unusable> {
+    let (text, _, is_malformed) = encoding.decode(bytes);
+    refuse_binary(&text)?;
+    if is_malformed {
+        let valid = text.chars().take_while(|c| *c != char::REPLACEMENT_CHARACTER);
+        return Err(Unusable::Encoding(1 + valid.filter(|c| *c == '\n').count()));
     }
     Ok(text)
+}
+
+/// The characters of a file in UTF-8, or in UTF-16 with a byte order mark.
+///
+/// # Errors
+/// When it is not text, or has a legacy code page: its letters could only be guessed.
+pub fn unicode(bytes: &[u8]) -> Result<Cow<'_, str>, Unusable> {
+    in_encoding(bytes, UTF_8)
+}
+
+/// As [`unicode`], with U+FFFD for what is invalid. It is for finding ASCII among remarks in any encoding.
+///
+/// # Errors
+/// When it is not text.
+pub fn lossy(bytes: &[u8]) -> Result<Cow<'_, str>, Unusable> {
+    let (text, ..) = UTF_8.decode(bytes);
+    refuse_binary(&text)?;
+    Ok(text)
+}
+
+/// A binary file, or UTF-16 without its mark, can be valid UTF-8.
+fn refuse_binary(text: &str) -> Result<(), Unusable> {
+    if text.bytes().any(|byte| byte < b'\t') { Err(Unusable::NotText) } else { Ok(()) }
 }
 
 /// The [`clean`] text of a file.
 ///
 /// # Errors
-/// When it is another kind of file, or has an old code page: its letters could only be guessed.
+/// As [`unicode`].
 pub fn decode(bytes: &[u8]) -> Result<String, Unusable> {
-    let text = plain(bytes)?;
-    let line = |at: usize| text[..at].split(|byte| *byte == b'\n').count();
-    str::from_utf8(&text).map(clean).map_err(|error| Unusable::Encoding(line(error.valid_up_to())))
+    Ok(clean(&unicode(bytes)?))
 }
 
 /// With LF between the lines, and without blanks at the end of a line or of the text. Lines keep their numbers.
@@ -63,14 +70,15 @@ pub fn clean(text: &str) -> String {
 /// # Errors
 /// As [`decode`], or when its end is missing.
 pub fn signed(bytes: &[u8]) -> Result<String, Unusable> {
-    const INCOMPLETE: Unusable = Unusable::Kind { kind: "an incomplete file", advice: "copy the whole file again" };
-    // UTF-16 can be cut within a character.
-    let whole_units = &bytes[..bytes.len() - bytes.len() % 2];
-    match unwrapped(bytes) {
-        Ok(text) if is_cut_short(&text) => Err(INCOMPLETE),
-        Err(_) if unwrapped(whole_units).is_ok_and(|text| is_cut_short(&text)) => Err(INCOMPLETE),
-        result => result,
+    let text = decode(bytes)?;
+    if text.trim_start().starts_with("-----BEGIN") {
+        return Err(Unusable::Kind { kind: "a certificate or a key", advice: "check that it is the right file" });
     }
+    let text: String = text.lines().map(|line| line.trim_start_matches(|c| c == '>' || typed::is_blank(c))).collect();
+    if is_cut_short(&text) {
+        return Err(Unusable::Kind { kind: "an incomplete file", advice: "copy the whole file again" });
+    }
+    Ok(text)
 }
 
 /// Whether the text begins a JSON object that never ends.
@@ -91,14 +99,6 @@ fn is_cut_short(text: &str) -> bool {
         }
     }
     true
-}
-
-fn unwrapped(bytes: &[u8]) -> Result<String, Unusable> {
-    let text = decode(bytes)?;
-    if text.trim_start().starts_with("-----BEGIN") {
-        return Err(Unusable::Kind { kind: "a certificate or a key", advice: kind::OTHER });
-    }
-    Ok(text.lines().map(|line| line.trim_start_matches(|c| c == '>' || typed::is_blank(c))).collect())
 }
 
 /// The most results of [`spellings`].

@@ -116,8 +116,8 @@ fn invalid(why: impl std::fmt::Display) -> Problem {
 }
 
 fn read<T: DeserializeOwned>(body: &[u8]) -> Result<T, Problem> {
-    serde_json::from_slice(&input::text::utf8(body))
-        .map_err(|e| invalid(format!("the body is not the JSON that is expected: {e}")))
+    let json = input::text::unicode(body).map_err(|why| invalid(format!("the body cannot be read: {why}")))?;
+    serde_json::from_str(&json).map_err(|e| invalid(format!("the body is not the JSON that is expected: {e}")))
 }
 
 async fn wrong_method() -> Problem {

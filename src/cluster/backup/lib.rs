@@ -39,8 +39,6 @@ const MAX_HEAD_BYTES: usize = 64 << 10;
 pub enum BackupError {
     #[error("it is not a licraft backup")]
     NotABackup,
-    #[error("it is not a licraft backup: {0}")]
-    OtherKind(input::Unusable),
     #[error("it was written by a newer version of licraft; use that version to read it (unsupported: {what})")]
     UnknownFormat { what: &'static str },
     /// Not the older version that can be converted.

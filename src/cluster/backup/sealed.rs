@@ -176,9 +176,7 @@ impl<R: Read> OpenReader<R> {
         let mut head = [0; HEAD_LEN];
         let got = fill(&mut input, &mut head)?;
         if got < MAGIC.len() || !head.starts_with(MAGIC) {
-            return Err(input::refuse_other_kinds(&head[..got])
-                .err()
-                .map_or(BackupError::NotABackup, BackupError::OtherKind));
+            return Err(BackupError::NotABackup);
         }
         if got < HEAD_LEN {
             return Err(BackupError::Truncated);

@@ -150,8 +150,9 @@ pub async fn json_body<T: DeserializeOwned>(request: Request, largest: usize) ->
     if kind.is_some_and(|kind| kind.contains("json")) {
         // A file that Windows has written starts with a byte order mark, or is UTF-16.
         let bytes = axum::body::to_bytes(body, largest).await.map_err(|_| Problem::too_large(largest))?;
-        let json = input::text::utf8(&bytes);
-        if input::json::has_too_many_values(&json) {
+        let json =
+            input::text::unicode(&bytes).map_err(|why| Problem::invalid(format!("the body cannot be read: {why}")))?;
+        if input::json::has_too_many_values(json.as_bytes()) {
             let most = input::json::MAX_VALUES;
             return Err(Problem::invalid(format!("the body has more than {most} values; send them in several calls")));
         }

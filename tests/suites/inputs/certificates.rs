@@ -120,10 +120,10 @@ fn what_cannot_be_used_gets_its_cause() {
     );
     for (file, key, cause) in [
         ("openssl req -new -key leaf.key -subj /CN=x", "cat leaf.key", "a request for a certificate"),
-        ("gzip < all.pem", "", "this is a gzip archive"),
+        ("gzip < all.pem", "", "this is not a text file"),
         ("head -n -3 all.pem", "", "number 3 has no END line"),
         ("sed 3d all.pem", "", "damaged or cut short"),
-        ("cat all.pem", "tar c leaf.key", "in the key file: this is a tar archive"),
+        ("cat all.pem", "tar c leaf.key", "in the key file: this is not a text file"),
         ("cat all.pem", "openssl genrsa 1024", "use RSA of 2048 bits or more"),
         ("cat all.pem", "openssl pkcs8 -topk8 -scrypt -in leaf.key -passout pass:x", "a rare encryption"),
         ("openssl req -x509 -key leaf.key -subj /CN=lm.example", "cat leaf.key", "subject alternative names"),
@@ -146,7 +146,7 @@ fn the_stores_of_java_are_read_or_named() {
         )
     };
     files.import(&store("PKCS12"), "", "secret").unwrap();
-    assert!(files.import(&store("JKS"), "", "secret").unwrap_err().contains("keytool -importkeystore"));
+    assert!(files.import(&store("JKS"), "", "secret").unwrap_err().contains("this is not a text file"));
     let trusted = files.sh("keytool -importcert -noprompt -file root.pem -keystore t -storepass changeit >&2; cat t");
     assert_eq!(bundle::certificates(&trusted).unwrap(), files.chain()[2..]);
 }

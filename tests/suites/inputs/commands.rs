@@ -32,7 +32,7 @@ fn what_an_editor_adds_is_no_part_of_a_secret_and_old_backups_open() {
         node.run(&["backup", "verify", &old, "--passphrase-file", &passphrase]).success();
     }
     let zip = node.run(&["backup", "verify", &file(&node, "zip", b"PK\x03\x04"), "--passphrase-file", &secret]);
-    assert!(stderr(&zip.code(1)).contains("this is a ZIP archive"));
+    assert!(stderr(&zip.code(1)).contains("unpack it if it is an archive"));
 
     node.runtime.block_on(async {
         let (passwords, marked) = (Passwords::default(), format!("\u{feff}{WORDS}\n"));
@@ -67,6 +67,8 @@ fn settings_and_audit_logs_are_read_from_any_file() {
     let clean = stdout(&verify(&file(&node, "log", &log)).success());
     let path = file(&node, "log", powershell(&log.replace('\n', " \n\n")));
     assert_eq!(stdout(&verify(&path).success()), clean);
+    let damaged = verify(&file(&node, "log", [b"\n\n\xfc", log.as_bytes()].concat()));
+    assert!(stderr(&damaged.code(1)).contains("line 3 has a character that is not valid Unicode"));
     std::fs::File::create(&path).unwrap().set_len(1 << 30).unwrap();
     assert!(stderr(&verify(&path).code(1)).contains("more than 536870912 bytes"));
 }

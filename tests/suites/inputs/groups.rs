@@ -1,5 +1,6 @@
 //! A group that is filled from a directory, beside a rule file.
 
+use super::resave::powershell;
 use crate::cli::fake::Node;
 use crate::cli::{stderr, stdout};
 use license::{Command, DATA_VERSION};
@@ -44,4 +45,24 @@ fn a_rule_file_keeps_the_members_that_it_does_not_own() {
     with_file("apply", "--yes", &exported).success();
     assert_eq!(members(), ["joe", "cad-*"]);
     assert_eq!(run("rules export"), exported);
+}
+
+#[test]
+fn members_are_read_from_excel_in_unicode_but_not_in_a_code_page() {
+    let node = Node::with_account();
+    node.ledger.must(Command::UseDataVersion { version: DATA_VERSION });
+    let path = node.dir.path().join("members.csv");
+    let set = |file: &[u8]| {
+        std::fs::write(&path, file).unwrap();
+        node.run(&["group", "set", "design", "--user", &format!("@{}", path.display())])
+    };
+    for (file, member) in [
+        ("\u{feff}Name;Login\r\n\"Groß; Jörg\";jörg\r\n".into(), "jörg"),
+        (powershell("Name\tLogin\nKühn\tkühn"), "kühn"),
+    ] {
+        set(&file).success();
+        assert!(stdout(&node.run(&["group", "list"]).success()).contains(member));
+    }
+    let said = stderr(&set(b"Name;Login\r\nAnn;ann\r\nJ\xf6rg;j\xf6rg\r\n").code(1));
+    assert!(said.contains("line 3") && said.contains("save the file as UTF-8"), "{said}");
 }

@@ -30,10 +30,11 @@ impl Editor {
         let text = [self.pick(&["", "\n"]), text.trim_end(), self.pick(&["", "\n", "\n\n", "\n \n", "\n\u{1a}"])];
         let text = text.concat().replace('\n', &end);
         let marked = [self.pick(&["", "\u{feff}"]), &text].concat();
+        let units: Vec<u16> = format!("\u{feff}{text}").encode_utf16().collect();
         match self.0.random_range(..8_u8) {
-            0 | 1 => (marked.encode_utf16().flat_map(u16::to_le_bytes).collect(), None),
-            2 => (marked.encode_utf16().flat_map(u16::to_be_bytes).collect(), None),
-            3 => (format!("{{\\rtf1\\ansi {text}}}").into(), Some("rich text")),
+            0 | 1 => (units.iter().flat_map(|unit| unit.to_le_bytes()).collect(), None),
+            2 => (units.iter().flat_map(|unit| unit.to_be_bytes()).collect(), None),
+            3 => (units[1..].iter().flat_map(|unit| unit.to_le_bytes()).collect(), Some("plain text in UTF-8")),
             4 if text.contains('ü') => {
                 (text.chars().map(|c| u8::try_from(c).unwrap()).collect(), Some("save the file as UTF-8"))
             }

@@ -17,7 +17,7 @@ async fn a_setting_takes_many_certificates_in_any_form() {
         assert_eq!(gui.ledger.state().settings().named["trusted-ca"].matches("-BEGIN").count(), count);
     }
     for (path, field) in [("/settings", "trusted-ca"), ("/synchronization/import", "file")] {
-        gui.upload(path, &cookie, &[(field, Some("a.zip"), b"PK\x03\x04".as_slice())]).await.says("is a ZIP archive");
+        gui.upload(path, &cookie, &[(field, Some("a.zip"), b"PK\x03\x04".as_slice())]).await.says("is not a text file");
     }
 }
 

@@ -27,7 +27,8 @@ impl<T: DeserializeOwned, S: Send + Sync> FromRequest<S> for Loose<T> {
     async fn from_request(request: Request, state: &S) -> Result<Self, Problem> {
         let form = is_form(&request);
         let body = Bytes::from_request(request, state).await.map_err(|_| Problem::too_large(MAX_BODY))?;
-        let json = serde_json::from_slice(&input::text::utf8(&body));
+        let text = input::text::unicode(&body).map_err(|why| why.to_string());
+        let json = text.and_then(|text| serde_json::from_str(&text).map_err(|why| why.to_string()));
         let value = match json {
             _ if body.trim_ascii().is_empty() => Value::Object(Map::new()),
             Ok(value) => value,
