@@ -100,15 +100,22 @@ prebuilt_environment() {
         micromamba create --quiet --yes --prefix "$tools/$1" --channel conda-forge "$2" &>/dev/null
 }
 
+# has_version PROGRAM VERSION
+has_version() {
+    [[ " $("$1" --version 2>/dev/null) " =~ [[:space:]]v?"$2"[[:space:]] ]]
+}
+
 # cargo_tool NAME VERSION
 cargo_tool() {
-    command -v "$1" >/dev/null || prebuilt "$1" "$2" ||
-        cargo install --locked --debug --quiet --root "$tools" "$1@$2" || cannot_run "$1 could not be installed"
+    has_version "$1" "$2" || prebuilt "$1" "$2" || {
+        echo "tests/run: compiling $1 $2, which takes some minutes"
+        CARGO_PROFILE_DEV_DEBUG=false cargo install --locked --debug --quiet --force --root "$tools" "$1@$2"
+    } || cannot_run "$1 could not be installed"
 }
 
 # go_tool NAME VERSION PACKAGE
 go_tool() {
-    command -v "$1" >/dev/null || prebuilt "$1" "$2" || GOBIN=$tools/bin go install "$3@v$2" ||
+    has_version "$1" "$2" || prebuilt "$1" "$2" || GOBIN=$tools/bin go install "$3@v$2" ||
         cannot_run "$1 could not be installed: that needs micromamba or a current Go"
 }
 
