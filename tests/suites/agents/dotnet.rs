@@ -79,7 +79,7 @@ fn conforms_under_wine() {
     let out = directory.path().display();
     sh(&format!(
         "unset RUSTC_WORKSPACE_WRAPPER; PATH=$PWD/tests/runner/bin:$PATH
-        CARGO_BUILD_TARGET=x86_64-pc-windows-gnu src/sdk/c/build {out}
+        CARGO_BUILD_TARGET=x86_64-pc-windows-gnu tests/runner/cross x86_64-pc-windows-gnu src/sdk/c/build {out}
         src/sdk/dotnet/build {out} win-x64={out}/licraft.dll
         x86_64-w64-mingw32-gcc -municode -Wall -Werror tests/suites/agents/windows/dotnet.c -o {out}/host.exe
         for project in examples/Driver tests; do dotnet build src/sdk/dotnet/$project --property:SdkOutput={out}; done"

@@ -72,6 +72,7 @@ fn java_behaves_under_wine() {
     behaves_under_wine("java", &out, &format!("'{}'", java.display()));
 }
 
+/// With the newest Rust for which conda-forge has these targets.
 #[test]
 #[ignore = "long: downloads a toolchain, and checks all dependencies for each system"]
 fn rust_and_c_pass_the_check_for_windows_and_macos() {

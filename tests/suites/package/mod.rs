@@ -14,6 +14,8 @@ use std::process::Command;
 /// The last proof of `licraft demo --non-interactive`.
 const DEMO_END: &str = "totals are exact";
 const RELEASE_0_1: &str = testkit::pins::RELEASES[0].commit;
+const ARM: &str = "aarch64-unknown-linux-gnu";
+const WINDOWS: &str = "x86_64-pc-windows-gnu";
 
 fn top() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
@@ -26,6 +28,13 @@ fn command(program: impl AsRef<OsStr>) -> Command {
     // Every package contains the manual as a site.
     let mdbook = testkit::tools::conda("mdbook=0.5.2").join("bin");
     command.env("PATH", format!("{}:{}", mdbook.display(), std::env::var("PATH").unwrap()));
+    command
+}
+
+/// Like [`command`], for a program that builds the C library for `target`, which the installed Rust may lack.
+fn cross(target: &str, program: impl AsRef<OsStr>) -> Command {
+    let mut command = command("tests/runner/cross");
+    command.arg(target).arg(program);
     command
 }
 
@@ -56,14 +65,16 @@ fn release_lock() -> std::fs::File {
 
 fn need_cross_tools() {
     testkit::need_program("rpmbuild", "rpm");
-    let output = command("deploy/linux/need-cross").arg("aarch64").output().unwrap();
-    if !output.status.success() {
-        testkit::cannot_run(&String::from_utf8_lossy(&output.stderr));
-    }
+    need(command("deploy/linux/need-cross").arg("aarch64"));
 }
 
 fn need_windows_tools() {
-    let output = command("deploy/windows/need-cross").output().unwrap();
+    need(&mut command("deploy/windows/need-cross"));
+}
+
+/// The test cannot run if this check of a prerequisite fails.
+fn need(check: &mut Command) {
+    let output = check.output().unwrap();
     if !output.status.success() {
         testkit::cannot_run(&String::from_utf8_lossy(&output.stderr));
     }

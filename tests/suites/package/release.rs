@@ -1,6 +1,6 @@
 //! What a release is made of: the systems that run it, the SBOM, signatures, and `deploy/release` itself.
 
-use super::{command, need_cross_tools, need_windows_tools, refusal, release_lock, said, top};
+use super::{ARM, WINDOWS, command, cross, need_cross_tools, need_windows_tools, refusal, release_lock, said, top};
 use serde_json::Value;
 use std::path::Path;
 
@@ -39,6 +39,14 @@ fn newer_symbols_and_other_libraries_are_found() {
 }
 
 #[test]
+fn a_missing_rust_target_is_named_with_the_command_that_adds_it() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut build = command("src/sdk/c/build");
+    let found = refusal(build.arg(directory.path()).env("CARGO_BUILD_TARGET", "sparcv9-sun-solaris"));
+    assert!(found.contains("Run: rustup target add sparcv9-sun-solaris"), "{found}");
+}
+
+#[test]
 #[ignore = "long: installs the validator"]
 fn the_sbom_is_valid_and_lists_what_is_linked() {
     let text = said(script("sbom").arg("licraft"));
@@ -65,7 +73,7 @@ fn one_command_builds_a_release() {
     let _lock = release_lock();
     let folder = tempfile::tempdir().unwrap();
     let out = folder.path().join("release");
-    let mut release = script("release");
+    let mut release = cross(WINDOWS, "deploy/release");
     said(release.args(["--program", testkit::program(), "--out"]).arg(&out));
     assert!(refusal(&mut release).contains("exists"));
     assert_eq!(std::fs::read_dir(&folder).unwrap().count(), 1);
@@ -107,7 +115,7 @@ fn gpg_rpm_and_debsig_verify_a_signed_release() {
     testkit::need_program("gpg-agent", "gnupg");
     testkit::need_program("debsig-verify", "debsig-verify");
     let _lock = release_lock();
-    said(&mut command("tests/suites/package/signing"));
+    said(cross(ARM, "tests/runner/cross").args([WINDOWS, "tests/suites/package/signing"]));
 }
 
 #[test]

@@ -1,10 +1,10 @@
 //! The files of a release for Windows. The steps of a vendor are in `windows`.
 
-use super::{command, need_windows_tools, refusal, release_lock, said};
+use super::{WINDOWS, command, cross, need_windows_tools, refusal, release_lock, said};
 use std::path::Path;
 
 fn pack(out: &Path) {
-    said(command("deploy/linux/toolchain").args(["x86_64", "deploy/windows/pack"]).arg(out));
+    said(cross(WINDOWS, "deploy/linux/toolchain").args(["x86_64", "deploy/windows/pack"]).arg(out));
 }
 
 #[test]
