@@ -27,7 +27,7 @@ jobs:
       CARGO_INCREMENTAL: 0
     # Debian, for its packages. Privileged, for network namespaces and FUSE.
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --privileged --init
     steps:
       - uses: actions/checkout@v5
@@ -39,6 +39,12 @@ jobs:
           init-shell: none
           micromamba-binary-path: /usr/local/bin/micromamba
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE" && rustup component add clippy rustfmt
+      - if: startsWith(matrix.tier, '--all')
+        run: rustup target add aarch64-unknown-linux-gnu x86_64-pc-windows-gnu
+      - if: matrix.tier != ''
+        uses: actions/setup-node@v7
+        with:
+          node-version: 26
       - if: matrix.tier == ''
         name: tests/run and cargo test, without root
         run: |
@@ -58,7 +64,7 @@ jobs:
     name: zip and wheel for Windows
     runs-on: ubuntu-latest
     timeout-minutes: 45
-    container: rust:1.95-bookworm
+    container: rust:1.100-bookworm
     steps:
       - uses: actions/checkout@v5
         with:
@@ -110,7 +116,7 @@ jobs:
       - uses: actions/setup-dotnet@v5
         with:
           dotnet-version: 8.0.x
-      - run: rustup toolchain install 1.95 --profile minimal --no-self-update && rustup default 1.95
+      - run: rustup toolchain install 1.100 --profile minimal --no-self-update && rustup default 1.100
       - if: runner.os == 'Windows'
         uses: actions/download-artifact@v5
         with:

@@ -10,7 +10,7 @@ missing_packages() {
     local -A package=([cc]=build-essential [git]=git [openssl]=openssl [python3]=python3)
     local missing=() program
     if [ "$1" != main ]; then
-        package+=([npm]=npm [shellcheck]=shellcheck)
+        package+=([shellcheck]=shellcheck)
         python3 -c 'import ensurepip, venv' 2>/dev/null || missing+=(python3-venv)
     fi
     if [[ $1 == system || $1 == ci || $1 == all ]]; then
@@ -58,6 +58,15 @@ refuse() {
     return 1
 }
 
+# need_language NAME PROGRAM VERSION ADVICE: fails unless the program has at least this version.
+need_language() {
+    command -v "$2" >/dev/null || refuse "$2 is missing. The tests need $1 $3 or later: $4" || return
+    [[ $("$2" --version) =~ [0-9]+\.[0-9]+\.[0-9]+ ]] || refuse "$2 --version names no version: $4" || return
+    local found=${BASH_REMATCH[0]}
+    printf '%s\n' "$3" "$found" | sort --version-sort --check=quiet ||
+        refuse "the tests need $1 $3 or later, but $2 is $found: $4"
+}
+
 consents() {
     local reply
     local ci=${CI:-false}
@@ -70,6 +79,9 @@ consents() {
 # prepare_machine TIER: fails if the tier cannot run here. The main tier never installs a package.
 prepare_machine() {
     local missing sudo=()
+    need_language Rust cargo 1.100 "install it with rustup (https://rustup.rs), or run rustup update" || return
+    # Debian 12 packages only Node.js 18.
+    [ "$1" = main ] || need_language Node.js node 26 "install it from https://nodejs.org" || return
     mapfile -t missing < <(missing_packages "$1")
     if [ "$1" = main ]; then
         [ ${#missing[@]} = 0 ] || refuse "prerequisites are missing. On Debian: apt-get install ${missing[*]}"

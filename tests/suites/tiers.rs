@@ -1,7 +1,7 @@
 //! The test command: what it tells a user, and that it installs nothing without consent.
 
 use std::io::Write;
-use std::os::unix::fs::symlink;
+use std::os::unix::fs::{PermissionsExt, symlink};
 use std::process::{Command, Stdio};
 
 const NEXT_TIER: &str = include_str!("../runner/next-tier.txt");
@@ -14,13 +14,22 @@ fn the_suites_of_the_next_tier_are_named() {
     std::io::stderr().write_all(NEXT_TIER.as_bytes()).unwrap();
 }
 
-/// Runs `tests/run` on a machine that has only Rust. Returns its exit code and all that it printed.
+/// Runs `tests/run` on a machine that has only Rust and Node.js. Returns its exit code and all that it printed.
 fn on_a_bare_machine(args: &[&str]) -> (Option<i32>, String) {
+    with_versions(&[("cargo", "cargo 1.100.0 (0 2026-11-05)"), ("node", "v26.0.0")], args)
+}
+
+/// The same with these programs, each of which only prints its version.
+fn with_versions(versions: &[(&str, &str)], args: &[&str]) -> (Option<i32>, String) {
     let programs = tempfile::tempdir().unwrap();
     for program in ["bash", "cat", "dirname", "fold", "realpath", "sort"] {
         symlink(testkit::need_program(program, "coreutils"), programs.path().join(program)).unwrap();
     }
-    symlink(env!("CARGO"), programs.path().join("cargo")).unwrap();
+    for (program, version) in versions {
+        let file = programs.path().join(program);
+        std::fs::write(&file, format!("#!/bin/sh\necho '{version}'\n")).unwrap();
+        std::fs::set_permissions(file, PermissionsExt::from_mode(0o755)).unwrap();
+    }
     let mut command = Command::new("tests/run");
     command.args(args).env_clear().env("PATH", programs.path()).env("CI", "false");
     let output = command.stdin(Stdio::null()).output().unwrap();
@@ -44,6 +53,28 @@ fn other_tiers_list_their_packages_and_stop_without_consent() {
         assert_eq!(code, Some(3), "{text}");
         assert!(text.contains(package) && text.contains("nothing was installed"), "{text}");
     }
+}
+
+#[test]
+fn an_older_rust_or_node_is_refused() {
+    let rust = concat!("need Rust ", env!("CARGO_PKG_RUST_VERSION"), " or later, but cargo is 1.99.0");
+    let cargo = ("cargo", "cargo 1.101.0-nightly");
+    for (versions, refusal) in [
+        (&[][..], "cargo is missing"),
+        (&[("cargo", "cargo 1.99.0")], rust),
+        (&[cargo], "node is missing"),
+        (&[cargo, ("node", "v24.11.0")], "need Node.js 26 or later, but node is 24.11.0"),
+    ] {
+        let (code, text) = with_versions(versions, &["--fast"]);
+        assert_eq!(code, Some(3), "{text}");
+        assert!(text.contains(refusal), "{text}");
+    }
+}
+
+#[test]
+fn the_main_tier_needs_no_node() {
+    let (_, text) = with_versions(&[("cargo", "cargo 1.100.0")], &[]);
+    assert!(text.contains("prerequisites are missing"), "{text}");
 }
 
 #[test]
