@@ -30,11 +30,11 @@ jobs:
       image: rust:1.100-bookworm
       options: --privileged --init
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           # Older releases are built from git.
           fetch-depth: 0
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
           micromamba-binary-path: /usr/local/bin/micromamba
@@ -52,7 +52,7 @@ jobs:
           setpriv --reuid tester --regid tester --clear-groups env -u MAMBA_ROOT_PREFIX -u CONDARC HOME=/home/tester \
             sh -c 'tests/run && cargo test --workspace --locked'
       - if: matrix.tier != ''
-        uses: actions/cache@v4
+        uses: actions/cache@v6
         with:
           path: ~/.cache/licraft/releases
           key: releases ${{ matrix.tier }} ${{ hashFiles('tests/runner/build-release', 'tests/support/testkit/pins.rs') }}
@@ -66,7 +66,7 @@ jobs:
     timeout-minutes: 45
     container: rust:1.100-bookworm
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           # The version counts the commits.
           fetch-depth: 0
@@ -75,7 +75,7 @@ jobs:
           apt-get update && apt-get install --yes --no-install-recommends gcc-mingw-w64-x86-64-posix llvm nasm python3
           rustup target add x86_64-pc-windows-gnu
           deploy/windows/pack target/windows
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: windows
           path: |
@@ -99,26 +99,26 @@ jobs:
     steps:
       # Scripts and test vectors must keep their line endings.
       - run: git config --global core.autocrlf false
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0
-      - uses: actions/setup-python@v6
+      - uses: actions/setup-python@v7
         with:
           python-version: "3.11"
-      - uses: actions/setup-go@v6
+      - uses: actions/setup-go@v7
         with:
           go-version: stable
           cache: false
-      - uses: actions/setup-java@v5
+      - uses: actions/setup-java@v6
         with:
           distribution: temurin
           java-version: 17
-      - uses: actions/setup-dotnet@v5
+      - uses: actions/setup-dotnet@v6
         with:
           dotnet-version: 8.0.x
       - run: rustup toolchain install 1.100 --profile minimal --no-self-update && rustup default 1.100
       - if: runner.os == 'Windows'
-        uses: actions/download-artifact@v5
+        uses: actions/download-artifact@v8
         with:
           name: windows
           path: target/windows

@@ -177,7 +177,8 @@ def replay(subscription_ids: list[str]) -> int:
     for subscription_id in subscription_ids:
         try:
             synchronize(subscription_id)
-        except Exception as error:  # Whatever is wrong with one subscription, the others must get their licenses.
+        # Whatever is wrong with one subscription, the others must get their licenses.
+        except Exception as error:  # noqa: BLE001
             log(f"{subscription_id} failed: {error}")
             failures += 1
     print(f"Synchronized {len(subscription_ids) - failures} of {len(subscription_ids)} subscriptions.")

@@ -25,8 +25,8 @@ shell_scripts() {
 
 ruff() {
     local options=(--no-cache --line-length 120)
-    python_tool ruff 0.14.10 check --quiet --extend-select B,I,UP "${options[@]}" "$@" &&
-        python_tool ruff 0.14.10 format --quiet --diff "${options[@]}" "$@"
+    python_tool ruff 0.17.9 check --quiet --extend-select B,I,UP "${options[@]}" "$@" &&
+        python_tool ruff 0.17.9 format --quiet --diff "${options[@]}" "$@"
 }
 
 # The billing example is checked against the version of Stripe's library that it pins.
@@ -34,7 +34,7 @@ mypy() {
     local libraries
     libraries=$(python_libraries deploy/billing/requirements.txt) ||
         cannot_run "the libraries of the billing example could not be installed" || return
-    python_tool mypy 1.18.2 --strict --cache-dir target/mypy --python-executable "$libraries/bin/python" "$@"
+    python_tool mypy 2.5.0 --strict --cache-dir target/mypy --python-executable "$libraries/bin/python" "$@"
 }
 
 workflows() {
@@ -52,8 +52,9 @@ lint() {
     on shellcheck "$(files_of 'sh|bash' 'sh|bash')" shell_scripts
     on ruff "$python" ruff
     on mypy "$(grep -v ^tests/ <<<"$python")" mypy
-    on eslint "$javascript" node_tool eslint "eslint@9.39.1 globals@16.5.0" --config tests/runner/eslint.config.cjs
-    on tsc "$(grep -v ^tests/ <<<"$javascript")" node_tool tsc typescript@5.9.3 --allowJs --checkJs --noEmit --strict \
+    on eslint "$javascript" node_tool eslint "eslint@10.17.0 @eslint/js@10.0.1 globals@17.16.0" \
+        --config tests/runner/eslint.config.cjs
+    on tsc "$(grep -v ^tests/ <<<"$javascript")" node_tool tsc typescript@7.1.2 --allowJs --checkJs --noEmit --strict \
         --target es2022
     step actionlint workflows
 }

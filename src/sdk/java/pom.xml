@@ -29,6 +29,7 @@
         <targetPath>META-INF</targetPath>
       </resource>
     </resources>
+    <!-- The versions of Debian 12, whose Maven repository the tests use offline. -->
     <plugins>
       <plugin>
         <artifactId>maven-compiler-plugin</artifactId>

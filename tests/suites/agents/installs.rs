@@ -51,7 +51,7 @@ fn rust_from_a_package_and_from_git() {
 #[ignore = "long: installs two checkers"]
 fn the_wheel_is_fit_for_an_index() {
     need_sdks();
-    let [twine, audit] = ["twine==6.2.0", "auditwheel==6.4.2"].map(testkit::tools::python);
+    let [twine, audit] = ["twine==7.0.0", "auditwheel==6.8.2"].map(testkit::tools::python);
     sh(&format!("'{}/bin/twine' check --strict target/sdk/*.whl", twine.display()));
     let said = sh(&format!("'{}/bin/auditwheel' show target/sdk/*.whl", audit.display()));
     let tag = said.split('"').nth(1).unwrap();
@@ -62,7 +62,7 @@ fn the_wheel_is_fit_for_an_index() {
 #[ignore = "long: installs PyInstaller, and freezes a product"]
 fn a_frozen_python_product_has_the_library() {
     need_sdks();
-    let tool = testkit::tools::python("pyinstaller==6.16.0");
+    let tool = testkit::tools::python("pyinstaller==6.22.3");
     let work = tempfile::tempdir().unwrap();
     let said = sh(&format!(
         "example=$PWD/src/sdk/python/examples/checkout.py; python3 -m zipfile -e target/sdk/*.whl '{0}/site'; cd '{0}'

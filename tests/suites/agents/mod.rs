@@ -134,7 +134,7 @@ fn java_conforms() {
 #[test]
 fn python_conforms_and_is_typed() {
     binding_conforms(PYTHON);
-    let mypy = tools::python("mypy==1.18.2");
+    let mypy = tools::python("mypy==2.5.0");
     let mypy = format!("'{}/bin/mypy' --strict --cache-dir target/sdk/mypy", mypy.display());
     sh(&format!(
         "{mypy} src/sdk/python/licraft; {mypy} --python-executable target/sdk/venv/bin/python src/sdk/python/examples"

@@ -275,7 +275,7 @@ fn work_is_not_lost_with_or_without_scripts() {
 #[ignore = "long: Lighthouse"]
 fn lighthouse_gives_full_marks_for_accessibility_and_best_practices() {
     let lab = Lab::start();
-    let lighthouse = testkit::tools::node("lighthouse@12.2.3", "lighthouse");
+    let lighthouse = testkit::tools::node("lighthouse@13.9.1", "lighthouse");
     let driver = Driver::new(&lab);
     let cookie = json!({ "Cookie": lab.administrator(&driver).cookie().unwrap().stripped().to_string() });
     for path in ["/", "/licenses", "/administration"] {

@@ -53,7 +53,7 @@ def case(name):
     """Records a failure and goes on, so that one run shows all wrong results."""
     try:
         yield
-    except Exception as error:
+    except Exception as error:  # noqa: BLE001
         is_explained = isinstance(error, AssertionError) and error.args
         failures.append(f"{name}: {error if is_explained else traceback.format_exc()}")
 
@@ -81,7 +81,7 @@ def receiver(**settings):
 
 def run_receiver(*arguments, **settings):
     command = [sys.executable, RECEIVER, *arguments]
-    return subprocess.run(command, env=ENVIRONMENT | settings, capture_output=True, text=True, timeout=120)
+    return subprocess.run(command, env=ENVIRONMENT | settings, capture_output=True, text=True, timeout=120, check=False)
 
 
 def call(request):

@@ -22,7 +22,7 @@ impl Receiver {
         crate::rest::said(Process::new("sh").args(["-c", &certify]).current_dir(&dir));
         let mut program = Process::new("node")
             .arg(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/suites/central/webhooks.cjs"))
-            .arg(testkit::tools::module("standardwebhooks@1.0.0"))
+            .arg(testkit::tools::module("standardwebhooks@1.4.2"))
             .current_dir(&dir)
             .stdout(Stdio::piped())
             .spawn()

@@ -99,7 +99,7 @@ impl Company for Lab {
         self.trust_company();
         self.write("cloud.json", "{}");
         let script = self.write("cloud.cjs", include_str!("cloud.cjs"));
-        let hooks = tools::module("standardwebhooks@1.0.0").display().to_string();
+        let hooks = tools::module("standardwebhooks@1.4.2").display().to_string();
         let central = self.json(PRIMARY, &["settings", "get", "central-url"])[0]["value"].as_str().unwrap().to_owned();
         self.listening(&["node", &script, &port(CLOUD).to_string(), &hooks, &central], CLOUD)
     }
@@ -125,7 +125,7 @@ impl Company for Lab {
     fn company_for(&self, redirect: &str) -> Program {
         self.certify("127.0.0.1");
         self.write("hook-key", HOOK_KEY);
-        let [smtp, hooks, openid] = ["smtp-server@3.13.6", "standardwebhooks@1.0.0", "oidc-provider@8.8.1"]
+        let [smtp, hooks, openid] = ["smtp-server@3.23.9", "standardwebhooks@1.4.2", "oidc-provider@9.17.0"]
             .map(|name| tools::module(name).display().to_string());
         let script = self.write("company.cjs", include_str!("company.cjs"));
         self.listening(&["node", &script, &port(MAIL).to_string(), redirect, &smtp, &hooks, &openid], OPENID)

@@ -39,7 +39,7 @@ def api(path: str, method: str = "GET", body: dict | None = None) -> dict:
 
 
 def podman(*args: str, check: bool = True) -> subprocess.CompletedProcess:
-    done = subprocess.run(["podman", "--remote", *args], capture_output=True, text=True)
+    done = subprocess.run(["podman", "--remote", *args], capture_output=True, text=True, check=False)
     assert not check or done.returncode == 0, done
     return done
 

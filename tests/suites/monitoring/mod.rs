@@ -16,12 +16,12 @@ use testkit::demo::{ACCOUNT, Lab, PRIMARY, SECONDARY, WITNESS, port, until};
 use testkit::tools;
 
 const NODES: [(&str, &str); 3] = [(PRIMARY, "127.0.0.5"), (SECONDARY, "127.0.0.10"), (WITNESS, "127.0.0.15")];
-const PARSER: &str = "prometheus_client==0.26.0";
+const PARSER: &str = "prometheus_client==0.27.0";
 /// Parses a page with the strict official parser of OpenMetrics.
 const PARSE: &str = "import sys; from prometheus_client.openmetrics.parser import text_string_to_metric_families as read; \
                      names = [family.name for family in read(sys.stdin.read())]; assert len(names) == len(set(names))";
-/// The dashboard schema of Grafana 11.6.
-const GRAFANA: &str = "grafana_foundation_sdk==1759917919!11.6.0";
+/// The dashboard schema of Grafana 11.6, the oldest version that the manual promises.
+const GRAFANA: &str = "grafana_foundation_sdk==1769699379!11.6.0";
 
 fn monitoring(file: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("deploy/monitoring").join(file)

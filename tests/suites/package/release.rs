@@ -14,7 +14,7 @@ fn is_valid(sbom: &Path) -> bool {
 from cyclonedx.schema import SchemaVersion
 from cyclonedx.validation.json import JsonStrictValidator
 print(JsonStrictValidator(SchemaVersion.V1_5).validate_str(open(sys.argv[1]).read()))";
-    let python = testkit::tools::python("cyclonedx-python-lib[json-validation]==11.5.0").join("bin/python");
+    let python = testkit::tools::python("cyclonedx-python-lib[json-validation]==11.14.0").join("bin/python");
     let problem = said(command(python).args(["-c", check]).arg(sbom));
     println!("{}: {problem:.500}", sbom.display());
     problem.trim() == "None"

@@ -39,7 +39,7 @@ use tower::ServiceExt;
 pub const SCHEMATHESIS: &str = "schemathesis==4.32.5";
 const VALIDATOR: &str = "openapi-spec-validator==0.9.0";
 const GENERATOR: &str = "openapi-python-client==0.29.1";
-const LINTER: &str = "@redocly/cli@1.34.21";
+const LINTER: &str = "@redocly/cli@2.101.1";
 
 struct Api {
     node: Node,

@@ -161,7 +161,7 @@ pub fn faults_here(browser: &Browser, name: &'static str) -> Vec<String> {
 
 fn faults_in_each_view(browser: &Browser, page: &Page) -> Vec<String> {
     static AXE: LazyLock<String> =
-        LazyLock::new(|| std::fs::read_to_string(super::tools::module("axe-core@4.10.3").join("axe.min.js")).unwrap());
+        LazyLock::new(|| std::fs::read_to_string(super::tools::module("axe-core@4.14.2").join("axe.min.js")).unwrap());
     browser.devtools("Runtime.evaluate", json!({ "expression": *AXE }));
     assert_eq!(browser.run("return 'axe' in window"), true);
     let mut faults = Vec::new();

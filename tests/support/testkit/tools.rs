@@ -12,7 +12,8 @@ pub fn python(package: &str) -> PathBuf {
     })
 }
 
-/// The environment with `package` of conda-forge, given as `name=version`.
+/// The environment with `package` of conda-forge, given as `name=version`. Its newest version can be older than the
+/// latest release of the program.
 pub fn conda(package: &str) -> PathBuf {
     let create = ["create", "--quiet", "--yes", "--channel", "conda-forge", package, "--prefix"];
     installed(&package.replace('=', "-"), |folder| run(Command::new("micromamba").args(create).arg(folder.join("env"))))

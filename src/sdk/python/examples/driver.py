@@ -31,7 +31,8 @@ async def command(agent: licraft.AsyncAgent, words: list[str]) -> object:
         case ["register", *rest]:
             await agent.register(*rest)
         case ["checkout", folder, ms, *_]:
-            options = settings | {"folder": "" if folder == "-" else folder, "timeout": timeout, "wait": int(ms) / 1000}
+            options = settings.copy()
+            options.update(folder="" if folder == "-" else folder, timeout=timeout, wait=int(ms) / 1000)
             checkout = licraft.Checkout(counts, server_wait=server_wait, **options)
             checkouts.append(await scope.enter_async_context(checkout))
         case ["ensure"]:

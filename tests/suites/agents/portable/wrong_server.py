@@ -22,7 +22,8 @@ def self_signed(directory: Path) -> ssl.SSLContext:
     # Not every OpenSSL for Windows finds its own configuration.
     config = directory / "openssl.cnf"
     config.write_text("[req]\ndistinguished_name = names\n[names]\n")
-    options = "req -x509 -newkey rsa:2048 -nodes -subj /CN=127.0.0.1 -addext subjectAltName=IP:127.0.0.1".split()
+    options = ["req", "-x509", "-newkey", "rsa:2048", "-nodes"]
+    options += ["-subj", "/CN=127.0.0.1", "-addext", "subjectAltName=IP:127.0.0.1"]
     subprocess.run(["openssl", *options, "-config", config, "-keyout", key, "-out", certificate], check=True)
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(certificate, key)

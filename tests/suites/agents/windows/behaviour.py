@@ -73,7 +73,12 @@ class Case(unittest.TestCase):
 
     def run_program(self, *command: str, **variables: str) -> subprocess.CompletedProcess[str]:
         done = subprocess.run(
-            ["wine", *command], env=os.environ | variables, capture_output=True, errors="replace", timeout=DEADLINE
+            ["wine", *command],
+            env=os.environ | variables,
+            capture_output=True,
+            errors="replace",
+            timeout=DEADLINE,
+            check=False,
         )
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr[-2000:])
         return done

@@ -88,7 +88,8 @@ class Job:
             stdin, self.input = os.pipe()
             self.output, stdout = os.pipe()
         options.setdefault("stderr", stdout)
-        self.process = subprocess.Popen(words, stdin=stdin, stdout=stdout, preexec_fn=in_child, **options)
+        # `preexec_fn` is safe, because this program has no threads.
+        self.process = subprocess.Popen(words, stdin=stdin, stdout=stdout, preexec_fn=in_child, **options)  # noqa: PLW1509
         self.pid = self.process.pid
         os.close(stdin)
         os.close(stdout)

@@ -1,3 +1,4 @@
+# ruff: noqa: N999 (PyInstaller finds a hook by this name)
 """Adds the C library to a frozen product. PyInstaller finds only the libraries that a program names literally."""
 
 from pathlib import Path
