@@ -6,7 +6,7 @@ use crate::connection::{is_address, url_of};
 use crate::record::Record;
 use crate::{ConnectionString, Core};
 use input::typed::fingerprints;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
 
 /// A server names at most 12. More would only prolong each outage.
 const MAX_ADDRESSES: usize = 32;
@@ -31,6 +31,11 @@ impl Directory {
     /// Reads a payload or an unsigned error. Malformed fields count as absent.
     pub(super) fn read(json: &[u8]) -> Self {
         serde_json::from_slice(json).unwrap_or_default()
+    }
+
+    /// As [`Self::read`], inside a response. The addresses are only hints, so they must not cost a product its license.
+    pub(super) fn unless_malformed<'de, D: Deserializer<'de>>(fields: D) -> Result<Self, D::Error> {
+        Ok(Self::deserialize(fields).unwrap_or_default())
     }
 
     fn urls(&self) -> Vec<String> {

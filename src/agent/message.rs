@@ -1,6 +1,7 @@
 //! The JSON payloads of the protocol. `proto/product.md` defines them, and tests check the schemas in the same
 //! folder against these types.
 
+use crate::{Directory, TlsCaUpdate};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use crypto::jws::{Jwk, Jws};
@@ -255,6 +256,10 @@ pub struct Answer<'a> {
     pub ignored: Vec<String>,
     #[serde(flatten)]
     pub body: AnswerBody<'a>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tls_ca: Option<TlsCaUpdate>,
+    #[serde(flatten, deserialize_with = "Directory::unless_malformed")]
+    pub directory: Directory,
 }
 
 impl<'a> Answer<'a> {
@@ -270,6 +275,8 @@ impl<'a> Answer<'a> {
             must_understand: Vec::new(),
             ignored: Vec::new(),
             body,
+            tls_ca: None,
+            directory: Directory::default(),
         }
     }
 }

@@ -4,7 +4,7 @@ use crate::message::{Answer, AnswerBody, LicenseAnswer, SignedAnswer};
 use crate::proof::Genuine;
 use crate::record::{Authorization, Record};
 use crate::trust::untrusted;
-use crate::{AgentError, Core, Now, TlsCaUpdate};
+use crate::{AgentError, Core, Now};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -37,7 +37,6 @@ impl Core {
     ) -> Result<Verified, AgentError> {
         let mut trust = self.record.trust.clone();
         let answer = trust.verify(&body.jws, request, newcomer, self.record.time.newest)?;
-        let tls_ca = TlsCaUpdate::of(&body.jws)?;
         let signed = match &answer.body {
             AnswerBody::Authorized(authorized) if !self.simulated => {
                 let genuine = trust.proofs(&body, &authorized.licenses)?;
@@ -45,8 +44,8 @@ impl Core {
             }
             _ => None,
         };
-        if let Some(update) = tls_ca {
-            self.unsaved |= self.record.learn_tls_ca(&update)?;
+        if let Some(update) = &answer.tls_ca {
+            self.unsaved |= self.record.learn_tls_ca(update)?;
         }
         self.record.trust = trust;
         Ok(Verified { answer, signed })

@@ -4,7 +4,6 @@ use crate::AgentError;
 use crate::message::SHA256;
 use crate::record::Record;
 use crate::trust::untrusted;
-use crypto::jws::Jws;
 use input::typed::{fingerprint, fingerprints};
 use serde::{Deserialize, Serialize};
 
@@ -24,17 +23,6 @@ impl TlsCaUpdate {
     pub fn new<'a>(current: &[u8], retired: impl Iterator<Item = &'a [u8]>) -> Self {
         let pin = |der: &[u8]| format!("{SHA256}{}", hex::encode(crypto::sha256(der)));
         Self { current: pin(current), retired: retired.map(pin).collect() }
-    }
-
-    /// Reads it from a response whose signature is verified.
-    pub(super) fn of(response: &Jws) -> Result<Option<Self>, AgentError> {
-        #[derive(Deserialize)]
-        struct Payload {
-            tls_ca: Option<TlsCaUpdate>,
-        }
-        let payload: Payload = serde_json::from_slice(&response.payload_unverified()?)
-            .map_err(|error| untrusted(format!("its tls_ca is malformed: {error}")))?;
-        Ok(payload.tls_ca)
     }
 }
 

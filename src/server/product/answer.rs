@@ -14,7 +14,6 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD as B64;
 use license::{Authorization, Denial, Digest32, License, Millis, Outcome, Reason, Refusal, State};
 use net::Problem;
 use pki::sha256;
-use serde::Serialize;
 
 /// A signed answer and its HTTP status.
 #[derive(Debug)]
@@ -63,17 +62,6 @@ pub(super) struct Attributed<'a> {
     directory: Directory,
 }
 
-/// The payload of a response, with the fields that the released [`Answer`] cannot get.
-#[derive(Serialize)]
-struct Extended<'a> {
-    #[serde(flatten)]
-    answer: &'a Answer<'a>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    tls_ca: &'a Option<TlsCaUpdate>,
-    #[serde(flatten)]
-    directory: &'a Directory,
-}
-
 impl<'a> Attributed<'a> {
     /// `payload` is `None` if the `bytes` could not be read.
     pub(super) fn new(signer: &'a AccountSigner, bytes: &[u8], payload: Option<&RequestPayload>, now: Millis) -> Self {
@@ -118,11 +106,16 @@ impl<'a> Attributed<'a> {
     fn sign(&self, body: AnswerBody<'_>, known_signer: Option<&str>) -> Result<Signed, Problem> {
         let status = if let AnswerBody::Refused(refused) = &body { refused.status } else { 200 };
         let (can, ignored) = (self.can.iter().map(|name| (*name).into()).collect(), self.ignored.clone());
-        let answer = Answer { can, ignored, ..Answer::new(&self.request, self.now.0, body) };
+        let answer = Answer {
+            can,
+            ignored,
+            tls_ca: self.tls_ca.clone(),
+            directory: self.directory.clone(),
+            ..Answer::new(&self.request, self.now.0, body)
+        };
         // Enough for most answers.
         let mut payload = Vec::with_capacity(1024);
-        let extended = Extended { answer: &answer, tls_ca: &self.tls_ca, directory: &self.directory };
-        serde_json::to_writer(&mut payload, &extended).map_err(internal)?;
+        serde_json::to_writer(&mut payload, &answer).map_err(internal)?;
         Ok(Signed { status, body: self.signer.sign(&payload, known_signer).map_err(internal)? })
     }
 
