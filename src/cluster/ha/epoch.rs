@@ -405,7 +405,14 @@ mod tests {
     const SPLIT: Split = Split { counter: 5, index: 9, at: Some(Millis(3)) };
 
     fn later() -> Branch {
-        Branch { node: 1, epoch: LATER, splits: vec![SPLIT], last: 12, changed: Millis(4) }
+        Branch {
+            node: 1,
+            epoch: LATER,
+            splits: vec![SPLIT],
+            last: 12,
+            changed: Millis(4),
+            backing: raft::Backing::OneNode,
+        }
     }
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -30,6 +30,7 @@ pub struct Branch {
     pub last: u64,
     /// The time of the last change by a user or a product.
     pub changed: Millis,
+    pub backing: Backing,
 }
 
 impl Fact for Branch {
@@ -38,7 +39,7 @@ impl Fact for Branch {
 
 /// Who stands behind a part of the cluster.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) enum Backing {
+pub enum Backing {
     /// Release 0.5 and older do not say.
     #[default]
     Unknown,
@@ -46,44 +47,33 @@ pub(super) enum Backing {
     OneNode,
     /// Most of at least three members.
     Majority,
+    /// From a newer release. It is never sent.
+    #[serde(other)]
+    Newer,
 }
 
-/// A [`Branch`] as it is sent. That type is exported, so it can get no new field.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct BackedBranch {
-    node: u64,
-    epoch: Epoch,
-    splits: Vec<Split>,
-    last: u64,
-    changed: Millis,
-    backing: Backing,
+/// What happens when two parts meet.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Meeting {
+    /// This part sets its data aside and joins the other one.
+    GiveWay,
+    /// The other part does this.
+    GoOn,
+    /// Each part has changes that the other does not know. An operator must decide. Until then, only one part serves;
+    /// `yields` is true for the other one.
+    Conflict { yields: bool },
 }
 
-impl Fact for BackedBranch {
-    const LABEL: &'static [u8] = Branch::LABEL;
-}
-
-impl BackedBranch {
-    pub fn new(Branch { node, epoch, splits, last, changed }: Branch, backing: Backing) -> Self {
-        Self { node, epoch, splits, last, changed, backing }
-    }
-
-    pub fn branch(&self) -> Branch {
-        Branch {
-            node: self.node,
-            epoch: self.epoch,
-            splits: self.splits.clone(),
-            last: self.last,
-            changed: self.changed,
-        }
-    }
-
-    /// As [`Branch::meets`], but in a conflict the part that was promoted last serves, unless the other one is a
-    /// majority that has kept running. Products have used that part since, and the operator has chosen it.
+impl Branch {
+    /// Decides what this part does when it meets `other`. Both parts make the same decision.
+    ///
+    /// In a conflict, the part that was promoted last serves, unless the other one is a majority that has kept running.
+    /// Products have used that part since, and the operator has chosen it.
+    #[must_use]
     pub fn meets(&self, other: &Self) -> Meeting {
-        let meeting = self.branch().meets(&other.branch());
+        let meeting = self.compare_epochs(other);
         // Both parts must decide alike.
-        if self.backing == Backing::Unknown || other.backing == Backing::Unknown {
+        if [self, other].iter().any(|part| matches!(part.backing, Backing::Unknown | Backing::Newer)) {
             return meeting;
         }
         let (lower, higher) = if self.epoch.counter < other.epoch.counter { (self, other) } else { (other, self) };
@@ -104,24 +94,9 @@ impl BackedBranch {
     fn rank(&self) -> (Option<Millis>, u64, u128) {
         (self.splits.iter().filter_map(|split| split.at).max(), self.epoch.counter, self.epoch.id)
     }
-}
 
-/// What happens when two parts meet.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Meeting {
-    /// This part sets its data aside and joins the other one.
-    GiveWay,
-    /// The other part does this.
-    GoOn,
-    /// Each part has changes that the other does not know. An operator must decide. Until then, only one part serves;
-    /// `yields` is true for the other one.
-    Conflict { yields: bool },
-}
-
-impl Branch {
-    /// Decides what this part does when it meets `other`. Both parts make the same decision.
-    #[must_use]
-    pub fn meets(&self, other: &Self) -> Meeting {
+    /// The decision by the epochs and their changes alone.
+    fn compare_epochs(&self, other: &Self) -> Meeting {
         let (mine, theirs) = (self.epoch, other.epoch);
         if mine == theirs {
             return Meeting::GoOn;
@@ -153,7 +128,7 @@ mod tests {
 
     fn branch(counter: u64, last: u64, changed: u64, splits: &[Split]) -> Branch {
         let epoch = Epoch { counter, id: u128::from(counter) };
-        Branch { node: 1, epoch, splits: splits.to_vec(), last, changed: Millis(changed) }
+        Branch { node: 1, epoch, splits: splits.to_vec(), last, changed: Millis(changed), backing: Backing::Unknown }
     }
 
     /// Compares from both sides: if one gives way, the other continues, and in a conflict exactly one yields.
@@ -181,8 +156,8 @@ mod tests {
         use Backing::{Majority, OneNode, Unknown};
         let promoted = branch(2, 120, 9_000, &[SPLIT]);
         let yields = |old: &Branch, backing, promoted_backing| {
-            let old = BackedBranch::new(old.clone(), backing);
-            let promoted = BackedBranch::new(promoted.clone(), promoted_backing);
+            let old = Branch { backing, ..old.clone() };
+            let promoted = Branch { backing: promoted_backing, ..promoted.clone() };
             let Meeting::Conflict { yields } = old.meets(&promoted) else { panic!("no conflict") };
             assert_eq!(promoted.meets(&old), Meeting::Conflict { yields: !yields });
             yields
@@ -205,11 +180,23 @@ mod tests {
     #[test]
     fn releases_read_each_others_branches() {
         use store::codec::{decode_known, encode};
-        let old = branch(2, 120, 9_000, &[SPLIT]);
-        let new = BackedBranch::new(old.clone(), Backing::OneNode);
-        assert_eq!(decode_known::<Branch>(&encode(&new).unwrap()).unwrap(), old);
-        let read: BackedBranch = decode_known(&encode(&old).unwrap()).unwrap();
-        assert_eq!(read, BackedBranch::new(old, Backing::Unknown));
+        /// The fields of release 0.5.
+        #[derive(Serialize)]
+        struct Older(u64, Epoch, Vec<Split>, u64, Millis);
+        /// The fields since release 0.6, with the number of the backing.
+        #[derive(Serialize)]
+        struct Sent(u64, Epoch, Vec<Split>, u64, Millis, u32);
+
+        let part = |backing| Branch { backing, ..branch(2, 120, 9_000, &[SPLIT]) };
+        let epoch = part(Backing::Unknown).epoch;
+        let sent = |backing| encode(&Sent(1, epoch, vec![SPLIT], 120, Millis(9_000), backing)).unwrap();
+        for (number, backing) in [(1, Backing::OneNode), (2, Backing::Majority)] {
+            assert_eq!(encode(&part(backing)).unwrap(), sent(number));
+            assert_eq!(decode_known::<Branch>(&sent(number)).unwrap(), part(backing));
+        }
+        assert_eq!(decode_known::<Branch>(&sent(9)).unwrap(), part(Backing::Newer));
+        let older = encode(&Older(1, epoch, vec![SPLIT], 120, Millis(9_000))).unwrap();
+        assert_eq!(decode_known::<Branch>(&older).unwrap(), part(Backing::Unknown));
     }
 
     #[test]

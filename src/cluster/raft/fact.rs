@@ -35,15 +35,6 @@ impl<T: Fact> SealedFact<T> {
         Self { fact, sent: Sent { fact: bytes, seals } }
     }
 
-    /// The same bytes as another form of the fact, with more or fewer fields at its end.
-    ///
-    /// # Errors
-    /// When they do not fit that form.
-    pub(super) fn read_as<U: Fact>(&self) -> Result<SealedFact<U>, CodecError> {
-        debug_assert_eq!(T::LABEL, U::LABEL);
-        Ok(SealedFact { fact: codec::decode_known(&self.sent.fact)?, sent: self.sent.clone() })
-    }
-
     /// Reads the result of [`Self::to_bytes`], also from a newer version.
     ///
     /// # Errors
@@ -72,7 +63,7 @@ impl<T: Fact> SealedFact<T> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::branch::{Branch, Split};
+    use super::super::branch::{Backing, Branch, Split};
     use super::*;
     use license::Millis;
     use pki::seal::Sealer;
@@ -86,6 +77,7 @@ mod tests {
         splits: Vec<Split>,
         last: u64,
         changed: Millis,
+        backing: Backing,
         new: String,
     }
 
@@ -96,10 +88,11 @@ mod tests {
     #[test]
     fn a_fact_of_a_newer_version_is_genuine_and_can_be_read() {
         let (auth, epoch, changed) = (Sealer::generate(), Epoch { counter: 2, id: 7 }, Millis(3));
-        let newer = NewerBranch { node: 1, epoch, splits: Vec::new(), last: 9, changed, new: "more".into() };
+        let backing = Backing::Majority;
+        let newer = NewerBranch { node: 1, epoch, splits: Vec::new(), last: 9, changed, backing, new: "more".into() };
         let sent = SealedFact::new(newer, "c", |body| auth.seal_for_all(body)).to_bytes().unwrap();
         let told = SealedFact::<Branch>::read(&sent).unwrap();
-        assert_eq!(told.fact, Branch { node: 1, epoch, splits: Vec::new(), last: 9, changed });
+        assert_eq!(told.fact, Branch { node: 1, epoch, splits: Vec::new(), last: 9, changed, backing });
         assert!(told.is_genuine(&auth, "c"));
         assert!(!told.is_genuine(&auth, "another cluster") && !told.is_genuine(&Sealer::generate(), "c"));
         let forged = SealedFact { fact: told.fact, sent: Sent { fact: vec![0], ..told.sent } };

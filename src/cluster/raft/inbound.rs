@@ -1,7 +1,7 @@
 //! Checks the requests of other nodes and passes them to openraft.
 
 use super::ballot::Ballot;
-use super::branch::BackedBranch;
+use super::branch::Branch;
 use super::core::{Core, MetricsWatch};
 use super::election::outwait_lease;
 use super::fact::SealedFact;
@@ -33,7 +33,7 @@ pub struct Inbound {
     shorter_log: mpsc::Sender<()>,
     /// Adds a MAC to reports for other nodes. `None` on a witness.
     auth: Option<Arc<dyn BatchAuth>>,
-    branch: Arc<dyn Fn() -> BackedBranch + Send + Sync>,
+    branch: Arc<dyn Fn() -> Branch + Send + Sync>,
     report: Arc<dyn Fn() -> NodeReport + Send + Sync>,
     /// The last leadership that was transferred to this node.
     handed: Mutex<Option<Vote>>,
@@ -53,7 +53,7 @@ pub(super) struct InboundParts {
     pub timing: Arc<Timing>,
     pub shorter_log: mpsc::Sender<()>,
     pub auth: Option<Arc<dyn BatchAuth>>,
-    pub branch: Arc<dyn Fn() -> BackedBranch + Send + Sync>,
+    pub branch: Arc<dyn Fn() -> Branch + Send + Sync>,
     pub report: Arc<dyn Fn() -> NodeReport + Send + Sync>,
 }
 
@@ -96,10 +96,7 @@ impl Inbound {
         self.check_member(header.from)?;
         if header.epoch != me.epoch {
             let seal = |body: &[u8]| self.auth.iter().filter_map(|auth| auth.seal(None, body)).collect();
-            return Err(match SealedFact::new((self.branch)(), &me.cluster, seal).read_as() {
-                Ok(branch) => Refusal::Epoch(Box::new(branch)),
-                Err(error) => Refusal::Malformed(error.to_string()),
-            });
+            return Err(Refusal::Epoch(Box::new(SealedFact::new((self.branch)(), &me.cluster, seal))));
         }
         if header.timings != me.timings {
             return Err(Refusal::Timing { theirs: header.timings, ours: me.timings });

@@ -48,7 +48,7 @@ mod witness;
 pub use self::core::{Metrics, MetricsWatch, SnapshotBytes};
 pub use agreement::{Agreement, Digest, Taken};
 pub use ballot::Ballot;
-pub use branch::{Branch, Meeting, Split};
+pub use branch::{Backing, Branch, Meeting, Split};
 pub use changes::{Changes, Pace};
 pub use clock::CLOCK_TOLERANCE_MS;
 pub use config::*;

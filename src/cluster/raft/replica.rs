@@ -5,7 +5,7 @@ mod start;
 pub use start::start_with_store;
 
 use super::agreement::{Agreement, Taken};
-use super::branch::{BackedBranch, Branch, Meeting};
+use super::branch::{Branch, Meeting};
 use super::changes::{Changes, Pace};
 use super::core::{Core, Metrics, MetricsWatch};
 use super::fact::SealedFact;
@@ -48,7 +48,7 @@ pub struct Replica {
     membership: Membership,
     roles: watch::Receiver<RoleState>,
     changes: watch::Sender<()>,
-    branch: Arc<dyn Fn() -> BackedBranch + Send + Sync>,
+    branch: Arc<dyn Fn() -> Branch + Send + Sync>,
     /// See [`Self::learning`].
     learning: AtomicBool,
     /// Held while this node hands over.
@@ -138,7 +138,7 @@ impl Replica {
     /// The state of this node's part of the cluster.
     #[must_use]
     pub fn branch(&self) -> Branch {
-        (self.branch)().branch()
+        (self.branch)()
     }
 
     /// The parts of the cluster in other epochs that have members, with the names of these nodes.
@@ -157,11 +157,7 @@ impl Replica {
             if !auth.map_or(!view.info.witness, |auth| told.is_genuine(auth, cluster)) {
                 return None;
             }
-            let meeting = match told.read_as() {
-                Ok(backed) => (self.branch)().meets(&backed.fact),
-                // A newer release has a backing that this one does not know.
-                Err(_) => self.branch().meets(&told.fact),
-            };
+            let meeting = self.branch().meets(&told.fact);
             Some((view.info.name, told.fact, meeting))
         };
         self.peers.views().into_values().filter_map(meeting).collect()

@@ -1,6 +1,6 @@
 //! What a replica says about itself to the other nodes.
 
-use super::branch::{BackedBranch, Backing, Branch};
+use super::branch::{Backing, Branch};
 use super::clock::Watch;
 use super::core::{Core, Metrics};
 use super::lease::LeaseGuard;
@@ -35,7 +35,7 @@ pub(super) fn brancher(
     options: &ReplicaOptions,
     core: &Arc<dyn Core>,
     view: &Arc<dyn StoreView>,
-) -> Arc<dyn Fn() -> BackedBranch + Send + Sync> {
+) -> Arc<dyn Fn() -> Branch + Send + Sync> {
     let (metrics, view) = (core.metrics(), view.clone());
     let (node, epoch, splits) = (options.node_id, options.epoch, options.splits.clone());
     Arc::new(move || {
@@ -44,8 +44,8 @@ pub(super) fn brancher(
         let members = &metrics.membership_config;
         let is_majority = members.nodes().count() > 2 && members.voter_ids().count() > 1;
         let last = metrics.last_applied.map_or(0, |id| id.index);
-        let branch = Branch { node, epoch, splits: splits.clone(), last, changed };
-        BackedBranch::new(branch, if is_majority { Backing::Majority } else { Backing::OneNode })
+        let backing = if is_majority { Backing::Majority } else { Backing::OneNode };
+        Branch { node, epoch, splits: splits.clone(), last, changed, backing }
     })
 }
 
