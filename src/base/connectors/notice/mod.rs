@@ -41,18 +41,12 @@ pub struct Message {
     /// The name or address of the node that sends.
     #[serde(skip)]
     pub node: String,
-}
-
-/// What a [`Message`] about alerts has no field for.
-#[derive(Debug, Default, Serialize)]
-#[non_exhaustive]
-pub struct Related {
     /// The alerts that the message is about, which have one cause. The first one has its `kind` and `source`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub alerts: Vec<MessageAlert>,
     /// For cleared alerts, the message about the open ones with the same cause.
     #[serde(skip)]
-    pub still_open: Option<Message>,
+    pub still_open: Option<Box<Self>>,
 }
 
 /// An alert in a [`Message`].
@@ -112,17 +106,9 @@ impl<'a> Target<'a> {
     /// # Errors
     /// When it is not certain that the message has arrived. The error can be a [`Pause`].
     pub async fn send(&self, message: &Message, outgoing: &Outgoing) -> Result<Vec<String>> {
-        self.send_with(message, &Related::default(), outgoing).await
-    }
-
-    /// [`Self::send`] for a message about alerts.
-    ///
-    /// # Errors
-    /// The same.
-    pub async fn send_with(&self, message: &Message, related: &Related, outgoing: &Outgoing) -> Result<Vec<String>> {
         match &self.0 {
             Way::Mail(mail) => mail.send(message, outgoing).await,
-            Way::Webhook(webhook) => webhook.send(message, related, outgoing).await.map(|()| Vec::new()),
+            Way::Webhook(webhook) => webhook.send(message, outgoing).await.map(|()| Vec::new()),
             Way::Syslog(syslog) => syslog.send(message, outgoing).await.map(|()| Vec::new()),
         }
     }

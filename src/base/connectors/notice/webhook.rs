@@ -1,6 +1,6 @@
 //! A notice as a POST with JSON: signed as in Standard Webhooks, or as Slack, Teams and PagerDuty want it.
 
-use super::{Message, Pause, Related, WrongValue, address, wrong};
+use super::{Message, Pause, WrongValue, address, wrong};
 use crate::Outgoing;
 use crate::outgoing::Http;
 use anyhow::{Result, anyhow};
@@ -78,13 +78,11 @@ impl<'a> Webhook<'a> {
         })
     }
 
-    pub async fn send(&self, message: &Message, related: &Related, outgoing: &Outgoing) -> Result<()> {
+    pub async fn send(&self, message: &Message, outgoing: &Outgoing) -> Result<()> {
         let http = outgoing.http()?;
         let request = || http.client.post(self.url.clone()).timeout(TIMEOUT);
         match &self.format {
-            Format::Signed { keys } => {
-                post(&http, signed(request(), &message.id, &Payload { message, related }, keys)?).await
-            }
+            Format::Signed { keys } => post(&http, signed(request(), &message.id, message, keys)?).await,
             Format::Slack => post(&http, request().json(&slack(message))).await,
             Format::Teams => post(&http, request().json(&teams(message))).await,
             Format::PagerDuty { key } => {
@@ -96,13 +94,13 @@ impl<'a> Webhook<'a> {
                     event(message, "trigger", &message.kind, &message.source).await?;
                 }
                 // The incident of the cause may be among those that are resolved.
-                if let Some(open) = &related.still_open {
+                if let Some(open) = &message.still_open {
                     event(open, "trigger", &open.kind, &open.source).await?;
                 }
                 if message.r#type != "alert.raised" {
                     event(message, "resolve", &message.kind, &message.source).await?;
                     // Each of the others has an incident if it was raised alone.
-                    for alert in related.alerts.iter().skip(1) {
+                    for alert in message.alerts.iter().skip(1) {
                         event(message, "resolve", &alert.kind, &alert.source).await?;
                     }
                 }
@@ -148,14 +146,6 @@ async fn post(http: &Http, request: RequestBuilder) -> Result<()> {
 fn retry_after(value: &str, now: u64) -> Option<u64> {
     let date = || u64::try_from(jiff::fmt::rfc2822::parse(value).ok()?.timestamp().as_second()).ok()?.checked_sub(now);
     value.parse::<u64>().ok().or_else(date).map(|seconds| seconds.min(MAX_RETRY_AFTER))
-}
-
-#[derive(Serialize)]
-struct Payload<'a> {
-    #[serde(flatten)]
-    message: &'a Message,
-    #[serde(flatten)]
-    related: &'a Related,
 }
 
 fn signed(request: RequestBuilder, id: &str, message: &impl Serialize, keys: &[Vec<u8>]) -> Result<RequestBuilder> {

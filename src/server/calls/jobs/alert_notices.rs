@@ -1,8 +1,8 @@
 //! Makes one message of the waiting notices that have one cause.
 
-use super::notices::{Notification, message, message_id};
+use super::notices::{message, message_id};
 use connectors::notice::address::{self, Audience};
-use connectors::notice::{Message, MessageAlert, Related};
+use connectors::notice::{Message, MessageAlert};
 use license::{AlertCause, AlertCauses, AlertGroup, AlertValues, AlertView, Notice, Receiver, State};
 use reports::Scope;
 use std::collections::BTreeSet;
@@ -12,7 +12,7 @@ const LOOK_AHEAD: usize = 500;
 
 /// The next message about alerts for a channel.
 pub(super) struct Batch {
-    pub notification: Notification,
+    pub message: Message,
     /// The notices that it contains.
     pub notices: Vec<u64>,
     /// Up to this notice, nothing waits after the delivery.
@@ -43,7 +43,7 @@ pub(super) fn next(state: &State, receiver: &Receiver, sent: &BTreeSet<u64>) -> 
     let complete_up_to = state.waiting(receiver).map(|notice| notice.seq).take_while(is_done).last()?;
 
     let group = AlertGroup::new(cause.clone(), members.iter().map(|notice| state.notice_view(notice)).collect());
-    let mut notification = of_group(state, first, &group);
+    let mut message = of_group(state, first, &group);
     let is_related = |view: &AlertView<'_>| receiver.wants(view) && causes.of(*view) == cause;
     let is_shared = !matches!(cause, AlertCause::Single(_));
     if first.cleared && is_shared {
@@ -51,15 +51,15 @@ pub(super) fn next(state: &State, receiver: &Receiver, sent: &BTreeSet<u64>) -> 
         if !open.is_empty() {
             let rest =
                 of_group(state, &Notice { cleared: false, ..first.clone() }, &AlertGroup::new(cause.clone(), open));
-            notification.message.text += &format!("\nStill open: {}", rest.message.subject);
-            notification.related.still_open = Some(rest.message);
+            message.text += &format!("\nStill open: {}", rest.subject);
+            message.still_open = Some(Box::new(rest));
         }
     }
     // An alert that is sent again has become worse.
     let are_new = members.iter().all(|notice| !notice.cleared && notice.at == notice.alert.raised);
     let is_known =
         audience == Audience::People && is_shared && are_new && was_told(state, receiver, &group, is_related);
-    Some(Batch { notification, notices, complete_up_to, is_known })
+    Some(Batch { message, notices, complete_up_to, is_known })
 }
 
 /// Whether a channel has received a related alert of the same kind and severity that nobody has acknowledged yet.
@@ -93,13 +93,13 @@ fn notice_id(notice: &Notice) -> String {
 }
 
 /// The message of a notice that is not in the state.
-pub(super) fn of_own_notice(state: &State, notice: &Notice) -> Notification {
+pub(super) fn of_own_notice(state: &State, notice: &Notice) -> Message {
     let group = AlertGroup::new(AlertCause::Single(notice.alert.key.clone()), vec![(&notice.alert).into()]);
     of_group(state, notice, &group)
 }
 
 /// `first` gives the message its ID and time, and says whether the alerts were raised or cleared.
-fn of_group(state: &State, first: &Notice, group: &AlertGroup<'_>) -> Notification {
+fn of_group(state: &State, first: &Notice, group: &AlertGroup<'_>) -> Message {
     let lead = group.lead();
     let vendor = lead.account.and_then(|id| state.shown_vendor(id)).map(|vendor| format!(" ({vendor})"));
     let related = match group.members.len() - 1 {
@@ -124,15 +124,13 @@ fn of_group(state: &State, first: &Notice, group: &AlertGroup<'_>) -> Notificati
         message: view.message.clone(),
         values: view.values.map(AlertValues::json),
     };
-    let message = Message {
+    Message {
         severity: group.severity().as_str(),
         kind: lead.key.kind.to_string(),
         source: lead.key.source.clone(),
         subject,
         text,
+        alerts: group.members.iter().map(alert).collect(),
         ..message(state, r#type, &notice_id(first), first.at)
-    };
-    let mut related = Related::default();
-    related.alerts = group.members.iter().map(alert).collect();
-    Notification { message, related }
+    }
 }

@@ -4,7 +4,7 @@
 use super::alert_notices::{self, Batch};
 use crate::service::Service;
 use crate::settings::{number, value};
-use connectors::notice::{Backoff, Message, Pause, Related, Target};
+use connectors::notice::{Backoff, Message, Pause, Target};
 use connectors::outgoing::explain;
 use license::{
     AlertKind, AlertValues, Command, DeliveryAttempt, Millis, NewAlert, Notice, Receiver, Sent, Severity, State, Text,
@@ -50,18 +50,6 @@ fn period(every: &str, at: Millis) -> String {
         "daily" => machine::date(at),
         "weekly" => machine::date(Millis(at.0.saturating_sub((at.0 / Millis::DAY + 3) % 7 * Millis::DAY))),
         _ => format!("{:.8}01", machine::date(at)),
-    }
-}
-
-/// All that is sent to a channel at once.
-pub(crate) struct Notification {
-    pub message: Message,
-    pub related: Related,
-}
-
-impl From<Message> for Notification {
-    fn from(message: Message) -> Self {
-        Self { message, related: Related::default() }
     }
 }
 
@@ -158,11 +146,11 @@ impl Service {
             let find = move || Some((alert_notices::next(&state, &receiver, &ahead)?, receiver));
             // A panic has been logged.
             let Ok(Some((batch, receiver))) = tokio::task::spawn_blocking(find).await else { return };
-            let Batch { notification, notices, complete_up_to, is_known } = batch;
+            let Batch { message, notices, complete_up_to, is_known } = batch;
             let done = Sent::Notice(complete_up_to);
             let delivered = match is_known {
-                true => Some(self.log_unsent(&receiver, notification.message, done).await),
-                false => self.deliver_unless_moved(&receiver, notification, done).await,
+                true => Some(self.log_unsent(&receiver, message, done).await),
+                false => self.deliver_unless_moved(&receiver, message, done).await,
             };
             if self.has_arrived(&name, delivered, &mut backoff).await {
                 sent.extend(notices);
@@ -183,21 +171,16 @@ impl Service {
             if message.csv.as_ref().is_none_or(|csv| csv.len() <= web::export::SHORT) {
                 drop(turn.take());
             }
-            let delivered = self.deliver_unless_moved(&receiver, message.into(), Sent::Report).await;
+            let delivered = self.deliver_unless_moved(&receiver, message, Sent::Report).await;
             drop(turn);
             self.has_arrived(&name, delivered, &mut backoff).await;
         }
     }
 
     /// `None` if the channel has got another address in the meantime.
-    async fn deliver_unless_moved(
-        &self,
-        receiver: &Receiver,
-        notification: Notification,
-        sent: Sent,
-    ) -> Option<Delivered> {
+    async fn deliver_unless_moved(&self, receiver: &Receiver, message: Message, sent: Sent) -> Option<Delivered> {
         tokio::select! {
-            delivered = self.deliver(receiver, notification, sent) => Some(delivered),
+            delivered = self.deliver(receiver, message, sent) => Some(delivered),
             () = self.until_moved(receiver) => None,
         }
     }
@@ -253,15 +236,10 @@ impl Service {
         }
     }
 
-    async fn send_one(
-        &self,
-        receiver: &Receiver,
-        notification: &Notification,
-        sent: Sent,
-    ) -> anyhow::Result<Vec<String>> {
+    async fn send_one(&self, receiver: &Receiver, message: &Message, sent: Sent) -> anyhow::Result<Vec<String>> {
         let secret = self.unseal(Receiver::CONTEXT, receiver.secret.as_ref())?;
         let (target, outgoing) = (Target::new(receiver, &secret)?, self.outgoing()?);
-        let sending = Box::pin(target.send_with(&notification.message, &notification.related, &outgoing));
+        let sending = Box::pin(target.send(message, &outgoing));
         if sent != Sent::Test {
             return sending.await;
         }
@@ -277,10 +255,10 @@ impl Service {
             let state = self.state();
             let Some(receiver) = state.receiver(&name) else { return false };
             if !self.pauses.holds(receiver) {
-                let mut notification = alert_notices::of_own_notice(&state, &notice);
+                let mut message = alert_notices::of_own_notice(&state, &notice);
                 // Nothing answers at the virtual IP.
-                notification.message.link = format!("https://{}/", config::with_port(&self.pages.0, self.pages.1));
-                let (delivery, _) = self.attempt(receiver, notification, Sent::Notice(notice.seq)).await;
+                message.link = format!("https://{}/", config::with_port(&self.pages.0, self.pages.1));
+                let (delivery, _) = self.attempt(receiver, message, Sent::Notice(notice.seq)).await;
                 if delivery.error.is_empty() {
                     tracing::info!(receiver = name, subject = delivery.subject, "a notification was delivered");
                     return true;
@@ -295,11 +273,12 @@ impl Service {
     }
 
     /// Sends a message and logs the result. Only the first failure of a message is logged.
-    pub(crate) async fn deliver(&self, receiver: &Receiver, mut notification: Notification, sent: Sent) -> Delivered {
-        for message in notification.related.still_open.iter_mut().chain([&mut notification.message]) {
-            message.link = self.link(message);
+    pub(crate) async fn deliver(&self, receiver: &Receiver, mut message: Message, sent: Sent) -> Delivered {
+        message.link = self.link(&message);
+        if let Some(open) = &mut message.still_open {
+            open.link = self.link(open);
         }
-        let (delivery, pause) = self.attempt(receiver, notification, sent).await;
+        let (delivery, pause) = self.attempt(receiver, message, sent).await;
         if delivery.error.is_empty()
             || pause.is_some_and(|time| time >= LONG_PAUSE)
             || !self.state().deliveries().any(|old| old.receiver == receiver.name && old.id == delivery.id)
@@ -313,12 +292,11 @@ impl Service {
     async fn attempt(
         &self,
         receiver: &Receiver,
-        mut notification: Notification,
+        mut message: Message,
         sent: Sent,
     ) -> (DeliveryAttempt, Option<Duration>) {
-        notification.message.node = self.pages.0.to_string();
-        let result = self.send_one(receiver, &notification, sent).await;
-        let message = notification.message;
+        message.node = self.pages.0.to_string();
+        let result = self.send_one(receiver, &message, sent).await;
         let pause = result.as_ref().err().and_then(Pause::requested);
         if let Some(time) = pause {
             self.pauses.0.lock().insert(receiver.name.clone(), (receiver.clone(), Instant::now(), time));

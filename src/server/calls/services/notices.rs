@@ -38,7 +38,7 @@ impl proto::calls::Notices for Service {
         let empty = message(&state, "test", &format!("test-{}", self.now().0), self.now());
         let test =
             Message { subject: "Test".to_owned(), text: format!("{} sent this test.", call.caller.actor), ..empty };
-        Ok(delivery(&self.deliver(receiver, test.into(), Sent::Test).await?))
+        Ok(delivery(&self.deliver(receiver, test, Sent::Test).await?))
     }
 
     async fn history(&self, request: Request<ListNoticesRequest>) -> Result<ListDeliveriesReply, AdminError> {
