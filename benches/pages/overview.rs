@@ -194,8 +194,7 @@ refusing! {
                 nodes: Vec::new(),
                 upgrade: None,
                 daemons: Vec::new(),
-                changing_since: None,
-                conflict: Vec::new(),
+                ..proto::admin::ClusterStatus::default().into()
             }
         }
     }

@@ -5,8 +5,7 @@ use super::{boot, promote, restart, retired, set_up};
 use async_trait::async_trait;
 use backup::Backup;
 use calls::{
-    AdvisedStatus, ClusterControl, ClusterStatus, Deploy, Imported, Initialize, NodeDigest, Preflight, Progress,
-    SyncControl,
+    ClusterControl, ClusterStatus, Deploy, Imported, Initialize, NodeDigest, Preflight, Progress, SyncControl,
 };
 use ha::commands::internal;
 use ha::failover::{drill, switchover};
@@ -33,10 +32,6 @@ use upstream::Asked;
 #[async_trait]
 impl ClusterControl for Node {
     async fn status(&self) -> ClusterStatus {
-        self.advised_status().await.status
-    }
-
-    async fn advised_status(&self) -> AdvisedStatus {
         let facts = match self.member() {
             Some(member) => overview::of_member(&member, self.process.host.load().resources),
             None => {
@@ -46,22 +41,21 @@ impl ClusterControl for Node {
                 overview::of_idle(mode, &self.config(), &self.state(), halted, older)
             }
         };
-        let mut advised = status::with_advice(&facts);
-        let status = &mut advised.status;
+        let mut status = status::derive(&facts);
         for node in status.nodes.iter_mut().filter(|node| node.last_contact_ms.is_none()) {
             let age = self.earlier_contacts.lock().get(&node.name).map(Instant::elapsed);
             node.last_contact_ms = age.and_then(|age| u64::try_from(age.as_millis()).ok());
         }
         if let Some(member) = self.member() {
-            upgrade::describe(&member.replica, status);
-            advised.pair = status::pair::describe(&member);
-            advised.is_endpoint_failing = member.failed.has(crate::kubernetes::WATCHER);
+            upgrade::describe(&member.replica, &mut status);
+            status.pair = status::pair::describe(&member);
+            status.is_endpoint_failing = member.failed.has(crate::kubernetes::WATCHER);
         }
         if let Some(waits) = self.set_up_waits.lock().clone() {
             let first = if self.uninitialised().is_ok() { "This node has no data yet." } else { &status.verdict };
             status.verdict = format!("{first} {waits}");
         }
-        advised
+        status
     }
 
     async fn initialize(&self, request: Initialize) -> Result<InitializeReply, AdminError> {

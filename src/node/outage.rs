@@ -91,11 +91,11 @@ impl Watcher {
             return;
         }
         self.checked = Some(Instant::now());
-        let advised = self.node.advised_status().await;
-        if advised.is_served != Some(false) {
+        let status = self.node.status().await;
+        if status.is_served != Some(false) {
             self.since = None;
             self.service.show_own_alert(None);
-            if advised.is_served == Some(true)
+            if status.is_served == Some(true)
                 && let Some(alert) = self.record.open.take()
             {
                 tracing::info!("licenses are served again");
@@ -104,7 +104,7 @@ impl Watcher {
             return;
         }
         let (began, raised) = *self.since.get_or_insert_with(|| (Instant::now(), self.node.now()));
-        let alert = alert(&advised.status.this_node, raised, &advised.status.verdict);
+        let alert = alert(&status.this_node, raised, &status.verdict);
         self.service.show_own_alert((began.elapsed() >= ALERT_AFTER).then(|| alert.clone()));
         if began.elapsed() >= NOTIFY_AFTER && self.record.open.is_none() {
             tracing::error!(why = alert.message, "this node knows no active node");

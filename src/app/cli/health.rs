@@ -3,7 +3,7 @@
 use super::Context;
 use super::error::{CliError, FAILED};
 use super::output::{Format, Row, cell, print_one};
-use calls::{AdvisedStatus, ClusterState, NodeRole, NodeState};
+use calls::{ClusterState, ClusterStatus, NodeRole, NodeState};
 use proto::admin::{ClusterClient, StatusRequest};
 use std::process::ExitCode;
 use std::time::Duration;
@@ -29,10 +29,9 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
     let silent = |_| CliError::failed(format!("the node has not answered within {} s", PATIENCE.as_secs()));
     // Docker knows only the exit codes 0 and 1.
     let status = tokio::time::timeout(PATIENCE, context.direct(StatusRequest {}, ClusterClient::status)).await;
-    let advised: AdvisedStatus = status.map_err(silent)?.map_err(|error| CliError { exit: FAILED, ..error })?.into();
-    let status = &advised.status;
+    let status: ClusterStatus = status.map_err(silent)?.map_err(|error| CliError { exit: FAILED, ..error })?.into();
     if !args.live
-        && let Some(lack) = lack(&advised)
+        && let Some(lack) = lack(&status)
     {
         return Err(CliError::failed(format!("{} {lack}", status.this_node)).because(&status.verdict));
     }
@@ -45,12 +44,12 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
 }
 
 /// Why the others cannot count on this node. The failure of another node is no reason.
-fn lack(AdvisedStatus { status, is_endpoint_failing, .. }: &AdvisedStatus) -> Option<&'static str> {
+fn lack(status: &ClusterStatus) -> Option<&'static str> {
     let runs = matches!(status.cluster, ClusterState::Normal | ClusterState::Degraded | ClusterState::Standalone);
     if !runs || !status.nodes.iter().any(|node| node.role == NodeRole::Active) {
         return Some("is not part of a serving cluster");
     }
-    if *is_endpoint_failing {
+    if status.is_endpoint_failing {
         return Some("cannot update the EndpointSlice of its Service");
     }
     status.this().is_none_or(|node| node.state != NodeState::Online).then_some("is not in sync with the other nodes")

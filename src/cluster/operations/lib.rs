@@ -8,7 +8,7 @@ mod timing;
 mod upgrade;
 mod wire;
 
-pub use advice::{Advice, AdvisedStatus, Remedy};
+pub use advice::{Advice, Remedy};
 pub use pair::{PairMode, Seconds, tiebreaker_assumption};
 pub use status::*;
 pub use timing::FailoverTiming;
@@ -73,11 +73,6 @@ fn not_built() -> AdminError {
 pub trait ClusterControl: Send + Sync + 'static {
     /// Always works, also without a quorum, and on a stopped, retired or uninitialised node.
     async fn status(&self) -> ClusterStatus;
-
-    /// The status, and the next steps for an administrator.
-    async fn advised_status(&self) -> AdvisedStatus {
-        AdvisedStatus::new(self.status().await, Vec::new())
-    }
 
     /// Makes an uninitialised node a stand-alone server, with a sealing key, an identity and the first administrator.
     async fn initialize(&self, request: Initialize) -> Result<InitializeReply, AdminError>;

@@ -1,11 +1,14 @@
 //! The data of `licraft ha status`: the whole cluster as one node sees it. Its JSON is documented for users. Fields
 //! that only the table needs are not part of it.
 
+use super::advice::Advice;
 use super::upgrade::Upgrade;
 use license::Millis;
 use machine::{Installed, Resources};
+use proto::admin as pb;
 pub use proto::admin::{Daemon, Replication};
 use serde::{Serialize, Serializer};
+use std::collections::BTreeMap;
 
 /// The description of this kind of conflict, in the verdict and in the web UI.
 pub const RESTORE_CONFLICT: &str = "A restored backup and its original run at the same time.";
@@ -35,6 +38,15 @@ pub struct ClusterStatus {
     /// Always contains this node, also in stand-alone mode. Empty before initialisation.
     pub nodes: Vec<NodeStatus>,
     pub upgrade: Option<Upgrade>,
+    /// The preferred step comes first. After each step, the status must be read again.
+    pub advice: Vec<Advice>,
+    #[serde(serialize_with = "peer_errors")]
+    pub peer_errors: Vec<pb::PeerError>,
+    #[serde(serialize_with = "name_checks")]
+    pub name_checks: Vec<pb::NameCheck>,
+    /// `None` unless the cluster is two data nodes without a witness.
+    #[serde(serialize_with = "pair", skip_serializing_if = "Option::is_none")]
+    pub pair: Option<pb::Pair>,
 
     /// The parts of this node in this order: `raft`, `vip`, `https`, `sync`.
     #[serde(skip)]
@@ -45,6 +57,15 @@ pub struct ClusterStatus {
     /// The names of the two nodes that have each served alone. Otherwise empty.
     #[serde(skip)]
     pub conflict: Vec<String>,
+    /// Whether this node knows a node that serves licenses. `None` if it takes no part. It is not sent to clients.
+    #[serde(skip)]
+    pub is_served: Option<bool>,
+    /// Whether the conflict is between a restored backup and its original. It is not sent to clients.
+    #[serde(skip)]
+    pub is_restore_conflict: bool,
+    /// Whether this node cannot update the EndpointSlice of its Kubernetes Service.
+    #[serde(skip)]
+    pub is_endpoint_failing: bool,
 }
 
 impl ClusterStatus {
@@ -52,6 +73,18 @@ impl ClusterStatus {
     #[must_use]
     pub fn this(&self) -> Option<&NodeStatus> {
         self.nodes.iter().find(|n| n.name == self.this_node)
+    }
+
+    /// What the cluster survives now, as a sentence for every output. `None` for a single node.
+    #[must_use]
+    pub fn survives(&self) -> Option<&str> {
+        let members = self.nodes.iter().filter(|node| node.state != NodeState::Joined).count();
+        match &self.pair {
+            Some(pair) => Some(&pair.survives),
+            None if members < 3 => None,
+            None if self.failure_tolerance > 0 => Some("The service continues when any one node fails."),
+            None => Some("No further failure is tolerated until all nodes run and are in sync."),
+        }
     }
 }
 
@@ -151,4 +184,45 @@ pub enum NodeState {
 
 fn as_rfc3339<S: Serializer>(at: &Millis, serializer: S) -> Result<S::Ok, S::Error> {
     serializer.serialize_str(&machine::rfc3339(*at))
+}
+
+fn peer_errors<S: Serializer>(errors: &[pb::PeerError], serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.collect_seq(errors.iter().map(|error| {
+        let cause = kebab_case(error.cause().as_str_name(), "PEER_CAUSE_");
+        BTreeMap::from([("node", error.node.clone()), ("cause", cause), ("detail", error.detail.clone())])
+    }))
+}
+
+fn name_checks<S: Serializer>(checks: &[pb::NameCheck], serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.collect_seq(checks.iter().map(|check| {
+        let state = kebab_case(check.state().as_str_name(), "NAME_STATE_");
+        BTreeMap::from([("name", check.name.clone()), ("state", state), ("detail", check.detail.clone())])
+    }))
+}
+
+fn pair<S: Serializer>(pair: &Option<pb::Pair>, serializer: S) -> Result<S::Ok, S::Error> {
+    #[derive(Serialize)]
+    struct Json<'a> {
+        mode: &'a str,
+        tiebreaker: &'a str,
+        fencing_nodes: &'a [String],
+        last_fence_drill: Option<String>,
+        survives: &'a str,
+        assumption: &'a str,
+        recommendation: &'a str,
+    }
+    let json = pair.as_ref().map(|pair| Json {
+        mode: &pair.mode,
+        tiebreaker: &pair.tiebreaker,
+        fencing_nodes: &pair.fencing_nodes,
+        last_fence_drill: pair.last_fence_drill_ms.map(|at| machine::rfc3339(license::Millis(at))),
+        survives: &pair.survives,
+        assumption: &pair.assumption,
+        recommendation: &pair.recommendation,
+    });
+    json.serialize(serializer)
+}
+
+fn kebab_case(value: &str, prefix: &str) -> String {
+    value.trim_start_matches(prefix).to_lowercase().replace('_', "-")
 }

@@ -37,11 +37,11 @@ impl From<ClusterStatus> for pb::ClusterStatus {
             daemons: s.daemons,
             upgrade: s.upgrade.map(Into::into),
             changing_since_ms: some_ms(s.changing_since),
-            advice: Vec::new(),
-            peer_errors: Vec::new(),
-            name_checks: Vec::new(),
-            pair: None,
-            endpoint_failing: None,
+            advice: s.advice.into_iter().map(Into::into).collect(),
+            peer_errors: s.peer_errors,
+            name_checks: s.name_checks,
+            pair: s.pair,
+            endpoint_failing: Some(s.is_endpoint_failing),
             conflict: s.conflict,
         }
     }
@@ -49,6 +49,9 @@ impl From<ClusterStatus> for pb::ClusterStatus {
 
 impl From<pb::ClusterStatus> for ClusterStatus {
     fn from(s: pb::ClusterStatus) -> Self {
+        // Releases up to 0.5.0 send only the failed action.
+        let by_action = || s.failed_actions.iter().any(|action| action.what.starts_with("point the Service"));
+        let is_endpoint_failing = s.endpoint_failing.unwrap_or_else(by_action);
         Self {
             cluster: match s.cluster() {
                 pb::ClusterState::Normal => ClusterState::Normal,
@@ -78,7 +81,14 @@ impl From<pb::ClusterStatus> for ClusterStatus {
             daemons: s.daemons,
             upgrade: s.upgrade.map(Into::into),
             changing_since: ms_some(s.changing_since_ms),
+            advice: s.advice.into_iter().map(Into::into).collect(),
+            peer_errors: s.peer_errors,
+            name_checks: s.name_checks,
+            pair: s.pair,
             conflict: s.conflict,
+            is_served: None,
+            is_restore_conflict: false,
+            is_endpoint_failing,
         }
     }
 }

@@ -226,11 +226,6 @@ impl Service {
         self.parts.cluster.status().await
     }
 
-    /// As [`Self::cluster_status`], with the advice and the description of a pair.
-    pub async fn advised_status(&self) -> operations::AdvisedStatus {
-        self.parts.cluster.advised_status().await
-    }
-
     /// Whether the cluster can commit changes. An active node is ready only then.
     pub async fn has_quorum(&self) -> bool {
         self.cluster_status().await.cluster != operations::ClusterState::NoQuorum

@@ -59,7 +59,7 @@ pub async fn require_session(State(app): State<Arc<App>>, mut request: Request, 
         app.state().time((app.context.clock)()),
     );
     let cluster = match viewer.whole_server() {
-        true => Some(views::Headline::of(&app.context.service.advised_status().await).badge),
+        true => Some(views::Headline::of(&app.context.service.cluster_status().await).badge),
         false => None,
     };
     let viewer = Viewer { kept, now, cluster, ..viewer };

@@ -7,7 +7,7 @@ use super::{Answer, Api, App};
 use axum::Router;
 use axum::response::Response;
 use axum::routing::{get, post};
-use calls::{AdvisedStatus, backup_data, backup_name};
+use calls::{ClusterStatus, backup_data, backup_name};
 use net::Problem;
 use proto::admin::{SaveBackupRequest, StatusRequest};
 use proto::calls::{Cluster, Doctor};
@@ -65,7 +65,7 @@ pub fn describe(document: &mut Value) {
     });
 }
 
-async fn cluster(app: Api, client: Client) -> Answer<AdvisedStatus> {
+async fn cluster(app: Api, client: Client) -> Answer<ClusterStatus> {
     let asked = app.request(&client, StatusRequest {});
     Ok(axum::Json(Cluster::status(&app.context.service, asked).await?.into()))
 }

@@ -891,10 +891,7 @@ fn status_in_all_forms() {
     let text = table(&node, &["ha", "status"]);
     assert!(text.contains("\n\nNode Status:\n  primary-node: Online\n"), "{text}");
     assert!(text.ends_with(" 2/53CDB68\n(1 row)\n\nCluster is normal.\n"), "{text}");
-    assert_eq!(
-        json(&node, &["ha", "status"]),
-        serde_json::to_value(calls::AdvisedStatus::new(normal(), Vec::new())).unwrap()
-    );
+    assert_eq!(json(&node, &["ha", "status"]), serde_json::to_value(normal()).unwrap());
     let line = "secondary-node\tstandby\tslave\tonline\t192.168.1.10\t192.168.1.10:7441\t0.1.0\t2/53CDB68";
     assert_eq!(plain(&node, &["ha", "status"]).lines().nth(1), Some(line));
     for (state, code) in [

@@ -48,11 +48,13 @@ fn the_json_is_as_documented() {
         daemons: vec![Daemon { name: "raft".into(), active: true, enabled: true }],
         changing_since: Some(Millis(7)),
         conflict: vec!["a".into()],
+        ..proto::admin::ClusterStatus::default().into()
     };
     let expected = serde_json::json!({
         "cluster": "no-quorum", "this_node": "primary-node", "version": "0.1.0", "epoch": 1,
         "vip": {"addresses": ["10.0.0.12"], "holder": null}, "names": [],
         "heartbeat": "disconnected", "failure_tolerance": 0, "verdict": "No quorum.", "upgrade": null,
+        "advice": [], "peer_errors": [], "name_checks": [],
         "failed_actions": [
             {"at": "1970-01-01T00:00:01.000Z", "node": "primary-node", "what": "raise VIP", "why": "link down"}],
         "nodes": [{"name": "primary-node", "public_address": "10.0.0.5", "cluster_address": "10.0.0.5:7441",

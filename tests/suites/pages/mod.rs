@@ -298,8 +298,7 @@ fn normal() -> ClusterStatus {
         ],
         upgrade: None,
         daemons: vec![],
-        changing_since: None,
-        conflict: vec![],
+        ..proto::admin::ClusterStatus::default().into()
     }
 }
 

@@ -276,7 +276,7 @@ fn the_description_has_valid_examples_and_says_where_conditions_are_possible() {
     ];
     assert_eq!(conditional, expected);
     let shown = &document["paths"]["/api/v1/cluster"]["get"]["responses"]["200"]["content"]["application/json"];
-    let status = serde_json::to_value(calls::AdvisedStatus::new(fake::normal(), Vec::new())).unwrap();
+    let status = serde_json::to_value(fake::normal()).unwrap();
     let names = |value: &Value| value.as_object().unwrap().keys().cloned().collect::<Vec<_>>();
     assert_eq!(names(&shown["example"]), names(&status));
     assert_eq!(names(&shown["example"]["nodes"][0]), names(&status["nodes"][0]));

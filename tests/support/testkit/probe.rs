@@ -2,7 +2,7 @@
 //! `curl` that often would starve the cluster.
 
 use crate::wait::PATIENCE;
-use operations::AdvisedStatus;
+use operations::ClusterStatus;
 use proto::admin::StatusRequest;
 use proto::admin::cluster_client::ClusterClient;
 use serde_json::Value;
@@ -21,7 +21,7 @@ pub fn status(socket: &Path) -> Option<Value> {
         let mut client = ClusterClient::new(net::socket_channel(socket.to_owned()));
         tokio::time::timeout(PATIENCE, client.status(StatusRequest {})).await.ok()?.ok()
     })?;
-    Some(serde_json::to_value(AdvisedStatus::from(response.into_inner())).unwrap())
+    Some(serde_json::to_value(ClusterStatus::from(response.into_inner())).unwrap())
 }
 
 /// A client for `/readyz` on the product port of one address. It connects from the host of the calling thread.

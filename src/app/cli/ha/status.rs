@@ -5,7 +5,7 @@ use super::super::error::{CLUSTER_FORBIDS, CliError};
 use super::super::output::{Format, Row, cell, print_json, print_list, put, text_or_none};
 use super::render::{render_ending, render_status, render_unreachable};
 use super::summary::{render_pair, render_summary};
-use calls::{AdvisedStatus, ClusterState, NodeStatus};
+use calls::{ClusterState, ClusterStatus, NodeStatus};
 use proto::admin::{ClusterClient, StatusRequest};
 use std::process::ExitCode;
 
@@ -36,13 +36,12 @@ async fn show(context: &Context, accepts_standalone: bool) -> Result<ExitCode, C
         client => client?,
     };
     let reply = client.direct(StatusRequest {}, ClusterClient::status).await?;
-    let advised = AdvisedStatus::from(reply);
-    let status = &advised.status;
+    let status = &ClusterStatus::from(reply);
     let is_single_server = accepts_standalone && status.cluster == ClusterState::Standalone;
     match context.format {
         Format::Table if is_single_server => put(&(render_summary(status) + &render_ending(status))),
-        Format::Table => put(&(render_summary(status) + &render_pair(advised.pair.as_ref()) + &render_status(status))),
-        Format::Json => print_json(&advised),
+        Format::Table => put(&(render_summary(status) + &render_pair(status.pair.as_ref()) + &render_status(status))),
+        Format::Json => print_json(status),
         Format::Plain => print_list(Format::Plain, "nodes", &status.nodes.iter().map(row).collect::<Vec<_>>()),
     }
     Ok(match status.cluster {

@@ -1,9 +1,9 @@
 //! In every small cluster, no two outputs contradict each other.
 
 use super::alerts::about_members;
-use super::{Facts, tests, with_advice};
+use super::{Facts, derive, tests};
 use crate::judge::{self, exhaustive::each_view};
-use operations::{AdvisedStatus, ClusterState, NodeState, Remedy};
+use operations::{ClusterState, ClusterStatus, NodeState, Remedy};
 use std::collections::BTreeMap;
 
 /// The arguments of the commands in a verdict, without those that have a placeholder.
@@ -13,7 +13,8 @@ fn commands(verdict: &str) -> Vec<&str> {
 }
 
 /// The first contradiction, if there is one.
-fn contradiction(judged: &judge::Facts, AdvisedStatus { status, advice, .. }: &AdvisedStatus) -> Option<&'static str> {
+fn contradiction(judged: &judge::Facts, status: &ClusterStatus) -> Option<&'static str> {
+    let advice = &status.advice;
     let says = |text: &str| status.verdict.contains(text);
     let no_quorum = status.cluster == ClusterState::NoQuorum;
     let promotion = judged.stakes();
@@ -69,9 +70,9 @@ fn no_two_outputs_contradict_each_other() {
         facts.judged.clone_from(judged);
         facts.this_node = format!("n{}", judged.me);
         facts.overdue = !facts.overdue;
-        let advised = with_advice(&facts);
-        if let Some(rule) = contradiction(judged, &advised) {
-            let example = || format!("not true: {rule}\n{judged:?}\n{}\n{:?}", advised.status.verdict, advised.advice);
+        let status = derive(&facts);
+        if let Some(rule) = contradiction(judged, &status) {
+            let example = || format!("not true: {rule}\n{judged:?}\n{}\n{:?}", status.verdict, status.advice);
             broken.entry(rule).or_insert_with(example);
         }
         count += 1;

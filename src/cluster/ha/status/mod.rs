@@ -14,8 +14,7 @@ use crate::twins::Twin;
 use license::Millis;
 use machine::Resources;
 use operations::{
-    AdvisedStatus, ClusterStatus, Daemon, FailedAction, Heartbeat, NodeRole, NodeState, NodeStatus, Replication,
-    VipStatus,
+    ClusterStatus, Daemon, FailedAction, Heartbeat, NodeRole, NodeState, NodeStatus, Replication, VipStatus,
 };
 use proto::admin::NameCheck;
 use std::collections::BTreeMap;
@@ -104,12 +103,6 @@ pub struct Facts {
 /// The status of the cluster for the operator.
 #[must_use]
 pub fn derive(facts: &Facts) -> ClusterStatus {
-    with_advice(facts).status
-}
-
-/// The status with the next steps as data, and with their causes.
-#[must_use]
-pub fn with_advice(facts: &Facts) -> AdvisedStatus {
     let decision = decision::decide(facts);
     let running = facts.mode == Mode::Running;
     let judged = &facts.judged;
@@ -118,7 +111,7 @@ pub fn with_advice(facts: &Facts) -> AdvisedStatus {
     let other_data = judged.others().any(|m| !m.witness && m.here);
     let holder = judged.active.filter(|_| running && !facts.vip.is_empty());
     let rival = facts.conflict.as_ref().map(|(other, _)| other.as_str()).or(facts.twin.as_ref().map(Twin::node));
-    let status = ClusterStatus {
+    ClusterStatus {
         cluster: decision.state,
         this_node: facts.this_node.clone(),
         version: facts.version.clone(),
@@ -137,15 +130,14 @@ pub fn with_advice(facts: &Facts) -> AdvisedStatus {
         daemons: daemons(facts),
         changing_since: facts.changing_since.filter(|_| running && judged.is_changing() && !facts.overdue),
         conflict: rival.into_iter().flat_map(|other| [facts.this_node.clone(), other.to_owned()]).collect(),
-    };
-    let is_served = decision.situation.is_served();
-    let advice = decision.steps.into_iter().flat_map(|step| step.advice).collect();
-    let mut advised = AdvisedStatus::new(status, advice);
-    advised.peer_errors = facts.absent.values().map(|diagnosis| diagnosis.error.clone()).collect();
-    advised.is_served = is_served;
-    advised.is_restore_conflict = facts.conflict.is_none() && facts.twin.is_some();
-    advised.name_checks.clone_from(&facts.name_checks);
-    advised
+        is_served: decision.situation.is_served(),
+        advice: decision.steps.into_iter().flat_map(|step| step.advice).collect(),
+        peer_errors: facts.absent.values().map(|diagnosis| diagnosis.error.clone()).collect(),
+        name_checks: facts.name_checks.clone(),
+        pair: None,
+        is_restore_conflict: facts.conflict.is_none() && facts.twin.is_some(),
+        is_endpoint_failing: false,
+    }
 }
 
 fn node_status(facts: &Facts, m: &judge::Member) -> NodeStatus {

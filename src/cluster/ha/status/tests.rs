@@ -272,10 +272,10 @@ fn each_cause_of_an_absence_has_its_own_advice() {
             stranded: false,
         };
         facts.absent = diagnose_all(&facts.judged, &[(2, call)].into());
-        let advised = with_advice(&facts);
-        let verdict = &advised.status.verdict;
-        assert_eq!(serde_json::to_value(&advised).unwrap()["peer_errors"][0]["cause"], cause);
-        assert_eq!(advised.advice[0].action, remedy, "{verdict}");
+        let status = derive(&facts);
+        let verdict = &status.verdict;
+        assert_eq!(serde_json::to_value(&status).unwrap()["peer_errors"][0]["cause"], cause);
+        assert_eq!(status.advice[0].action, remedy, "{verdict}");
         assert!(verdict.contains(words), "{verdict}");
         assert_eq!(verdict.contains("ha promote"), remedy == StartNode, "{verdict}");
     }
@@ -288,7 +288,7 @@ fn a_node_without_data_need_not_be_lost_for_a_promotion() {
     facts.judged.voters = vec![[1, 2].into()];
     facts.judged.members[1].here = false;
     facts.judged.members[2] = Member { id: 3, name: "third-node".into(), ..Member::default() };
-    let advice = with_advice(&facts).advice;
+    let advice = derive(&facts).advice;
     assert_eq!(advice.last().unwrap().only_if_lost, ["secondary-node"]);
 }
 

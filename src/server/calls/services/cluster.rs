@@ -17,7 +17,7 @@ const MAX_REACH: usize = 4;
 impl proto::calls::Cluster for Service {
     async fn status(&self, request: Request<StatusRequest>) -> Result<ClusterStatus, AdminError> {
         let permit = Caller::behind(&request)?.permit(Action::Look, Place::Server, &self.state())?;
-        Ok(self.cluster(&permit).advised_status().await.into())
+        Ok(self.cluster(&permit).status().await.into())
     }
 
     async fn initialize(&self, request: Request<InitializeRequest>) -> Result<InitializeReply, AdminError> {

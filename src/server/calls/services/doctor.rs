@@ -6,7 +6,7 @@ use crate::expiry::Expiry;
 use crate::service::{Call, Service};
 use license::{AccountStatus, Action, Millis, State};
 use net::{AdminError, Kind};
-use operations::{AdvisedStatus, ClusterState, FailoverTiming, NodeDigest, PairMode};
+use operations::{ClusterState, FailoverTiming, NodeDigest, PairMode};
 use proto::admin::{BundleReply, Check, CheckResult, DoctorReply};
 use tonic::Request;
 use upstream::Deadlines;
@@ -51,8 +51,8 @@ impl Service {
         });
         let (findings, proof_expiry, expiries) =
             findings.await.map_err(|_| AdminError::new(Kind::Internal, "the recount ended unexpectedly"))?;
-        let AdvisedStatus { status, pair, .. } = self.advised_status().await;
-        let pair = pair.map(|pair| ("pair", survival(&pair)));
+        let status = self.cluster_status().await;
+        let pair = status.pair.as_ref().map(|pair| ("pair", survival(pair)));
         let built = Build::this().map(|this| ("build", build(this, &status.this_node)));
         let checks = [
             ("stored totals", totals(&findings, state.instance_count())),

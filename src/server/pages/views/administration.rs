@@ -7,7 +7,7 @@ use askama::Template;
 use axum::Extension;
 use axum::extract::State as Of;
 use axum::response::Response;
-use calls::{AdvisedStatus, ClusterState, ClusterStatus};
+use calls::{ClusterState, ClusterStatus};
 use license::{Action, BACKUP_SAVED, DRILL_PASSED, Millis, RoleChange, State};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -33,8 +33,7 @@ struct AdministrationPage {
 }
 
 pub async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Response {
-    let (advised, state, load) = (app.context.service.advised_status().await, app.state(), app.context.host.load());
-    let status = &advised.status;
+    let (status, state, load) = (app.context.service.cluster_status().await, app.state(), app.context.host.load());
     let cluster = clustered(&state) && !viewer.retired;
     let scope = viewer.everything(&state);
     let lead = if cluster {
@@ -57,9 +56,9 @@ pub async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -
             .map_or(Badge(Tone::Warn, "None yet").into(), |(at, ..)| Cell::from(Time(*at)))
     };
     let health = cells![
-        health(&advised),
+        health(&status),
         &status.this_node,
-        version(status),
+        version(&status),
         in_words(app.context.host.uptime().as_secs()),
         last(BACKUP_SAVED),
         last(DRILL_PASSED)
@@ -114,9 +113,9 @@ fn version(status: &ClusterStatus) -> Cell {
 }
 
 /// Operators search for the word `Good`.
-fn health(advised: &AdvisedStatus) -> Badge {
-    let headline = Headline::of(advised).badge;
-    match advised.status.cluster {
+fn health(status: &ClusterStatus) -> Badge {
+    let headline = Headline::of(status).badge;
+    match status.cluster {
         ClusterState::Normal | ClusterState::Standalone if headline.0 != Tone::Bad => Badge(Tone::Good, "Good"),
         _ => headline,
     }

@@ -10,8 +10,7 @@ use axum::extract::{Path, State as Of};
 use axum::response::Response;
 use axum::{Extension, Router};
 use calls::{
-    AdvisedStatus, ClusterControl, ClusterState, ClusterStatus, FailedAction, Heartbeat, NodeRole, NodeState,
-    NodeStatus, Progress,
+    ClusterControl, ClusterState, ClusterStatus, FailedAction, Heartbeat, NodeRole, NodeState, NodeStatus, Progress,
 };
 use http::StatusCode;
 use license::{Action, Place, State};
@@ -48,9 +47,9 @@ pub struct Headline {
 impl Headline {
     /// All cases, the worst first. Operators search for `Normal` and its sentence, and for the sentence
     /// about an offline data node.
-    pub fn of(AdvisedStatus { status, is_restore_conflict, .. }: &AdvisedStatus) -> Self {
+    pub fn of(status: &ClusterStatus) -> Self {
         let (tone, word, sentence) = match status.cluster {
-            _ if *is_restore_conflict => (Tone::Bad, "Conflict", calls::RESTORE_CONFLICT.into()),
+            _ if status.is_restore_conflict => (Tone::Bad, "Conflict", calls::RESTORE_CONFLICT.into()),
             _ if !status.conflict.is_empty() => (
                 Tone::Bad,
                 "Conflict",
@@ -222,9 +221,9 @@ fn replication(status: &ClusterStatus, n: &NodeStatus) -> String {
 }
 
 /// What this setup survives, and what it assumes.
-fn survival(advised: &AdvisedStatus) -> Vec<(&'static str, Cell)> {
-    let Some(survives) = advised.survives() else { return Vec::new() };
-    let Some(pair) = advised.pair.clone() else {
+fn survival(status: &ClusterStatus) -> Vec<(&'static str, Cell)> {
+    let Some(survives) = status.survives() else { return Vec::new() };
+    let Some(pair) = status.pair.clone() else {
         return vec![
             ("Survives", survives.into()),
             ("Assumes", "No two nodes share a host, a power supply or a disk.".into()),
@@ -280,10 +279,9 @@ struct AvailabilityPage {
 }
 
 async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Response {
-    let advised = app.context.service.advised_status().await;
-    let survival = survival(&advised);
-    let headline = Headline::of(&advised);
-    let status = advised.status;
+    let status = app.context.service.cluster_status().await;
+    let survival = survival(&status);
+    let headline = Headline::of(&status);
     let state = app.state();
     let name = |id| state.member(id).map_or_else(|| format!("node {id}"), |m| m.name.clone());
     let changes: Vec<_> = state.role_changes().map(|r| (r, name(r.node_id))).collect();

@@ -63,7 +63,7 @@ async fn cluster_trouble(app: &App, viewer: &Viewer) -> Option<(Badge, Cell)> {
     if viewer.retired || !viewer.cluster.is_some_and(is_trouble) {
         return None;
     }
-    let Headline { badge, sentence } = Headline::of(&app.context.service.advised_status().await);
+    let Headline { badge, sentence } = Headline::of(&app.context.service.cluster_status().await);
     let page = if clustered(&app.state()) { "/high-availability" } else { "/administration" };
     is_trouble(badge).then(|| (badge, prose(&sentence).and(link("See what to do", page))))
 }

@@ -82,7 +82,7 @@ fn vendor_fields(state: &State) -> [Field; 4] {
 }
 
 pub async fn steps(app: &App, viewer: &Viewer, entered: Entered) -> Response {
-    let status = app.context.service.advised_status().await;
+    let status = app.context.service.cluster_status().await;
     steps_page(&app.state(), viewer, entered, status.survives().unwrap_or(STANDBY_PURPOSE))
 }
 
@@ -207,17 +207,17 @@ fn deploy_fields(state: &State) -> Vec<Field> {
 }
 
 async fn standby_page(app: &App, viewer: &Viewer, code: Option<Copies>, entered: Entered) -> Answer {
-    let (advised, state) = (app.context.service.advised_status().await, app.state());
+    let (status, state) = (app.context.service.cluster_status().await, app.state());
     let joined = Table::small(
         &["Node", "Address", "Status"].map(column),
-        nodes(&advised.status).into_iter().map(|node| cells![node.name, node.public_address, node.state]),
+        nodes(&status).into_iter().map(|node| cells![node.name, node.public_address, node.state]),
     );
     let pair = code.is_none().then(|| {
         Fields::new("", "/setup/code", "Create pairing code", [])
             .says("Install licraft on a second machine, and on a small third one as the witness.")
     });
     let shell = frame(&state, viewer, "/administration", "Add a standby")
-        .lead(advised.survives().unwrap_or(STANDBY_PURPOSE))
+        .lead(status.survives().unwrap_or(STANDBY_PURPOSE))
         .entered(entered);
     let shell = shell.heading("1. Let the other nodes join").form(pair).part(code).live(STANDBY, joined);
     let form = Fields::new("", STANDBY, "Check and deploy", deploy_fields(&state)).editing();

@@ -30,9 +30,8 @@ struct StandbyPage {
 
 /// `is_navigation` is false for the automatic refresh of an open page, and for a form.
 pub async fn show(app: &App, request: &Parts, is_navigation: bool) -> Response {
-    let advised = app.context.service.advised_status().await;
-    let headline = Headline::of(&advised);
-    let status = advised.status;
+    let status = app.context.service.cluster_status().await;
+    let headline = Headline::of(&status);
     let active = active(&status);
     let shared_url = (app.context.vip_url)();
     let own_url = active.and_then(|node| url_of(node, request));

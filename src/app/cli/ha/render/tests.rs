@@ -51,8 +51,7 @@ fn normal() -> ClusterStatus {
         ],
         upgrade: None,
         daemons: ["raft", "vip", "https", "sync"].map(daemon).into(),
-        changing_since: None,
-        conflict: Vec::new(),
+        ..proto::admin::ClusterStatus::default().into()
     }
 }
 
