@@ -197,6 +197,9 @@ refusing! {
                 ..proto::admin::ClusterStatus::default().into()
             }
         }
+        async fn check_names(&self) -> Vec<Check> {
+            Vec::new()
+        }
     }
     initialize(Initialize) -> InitializeReply;
     generate_keys(Option<u32>, &str, Progress) -> PairingCode;
@@ -220,5 +223,13 @@ refusing! {
     certify_node(&str, &CertifyNodeRequest) -> Vec<u8>;
     backup() -> Backup;
     restore(Backup, bool, Progress) -> ();
+    check_tiebreaker(std::net::IpAddr) -> ();
+    find_tiebreaker(std::net::IpAddr) -> String;
+    stop_all(bool, Progress) -> ();
+    stop_as_voter(Progress) -> ();
+    set_address(String, String, Progress) -> ();
+    restart(proto::admin::RestartRequest, Progress) -> ();
+    restart_here(bool, Progress) -> ();
+    finish_upgrade(bool, &str) -> ();
     digests() -> Vec<NodeDigest>;
 }

@@ -81,16 +81,6 @@ impl ClusterControl for Node {
         member.unless_ended(deploy::deploy(&member, request, &progress)).await
     }
 
-    async fn deploy_with_tiebreaker(
-        &self,
-        request: Deploy,
-        address: IpAddr,
-        progress: Progress,
-    ) -> Result<(), AdminError> {
-        let member = self.need_member()?;
-        member.unless_ended(deploy::deploy_with(&member, request, Some(address), &progress)).await
-    }
-
     async fn check_tiebreaker(&self, address: IpAddr) -> Result<(), AdminError> {
         let member = self.need_member()?;
         member.unless_ended(tiebreaker::need_usable(&member, address)).await

@@ -122,8 +122,9 @@ async fn complete(member: &LocalMember, discovery: &Discovery, failures: &mut u3
         bail!("{peer} has not joined yet; `licraft ha status` there says why");
     }
     let (progress, mut told) = Progress::channel();
-    let request = Deploy { vip: vip.clone(), names: names.clone(), interface: None, dry_run: false };
-    let Err(error) = deploy::deploy_with(member, request, *tiebreaker, &progress.by(ACTOR)).await else {
+    let request =
+        Deploy { vip: vip.clone(), names: names.clone(), interface: None, tiebreaker: *tiebreaker, dry_run: false };
+    let Err(error) = deploy::deploy(member, request, &progress.by(ACTOR)).await else {
         return Ok(());
     };
     let mut failed = Vec::new();

@@ -63,10 +63,6 @@ pub fn a_stop_of(node: &str, all: bool) -> String {
     format!("a stop of {}", if all { "all nodes" } else { node })
 }
 
-fn not_built() -> AdminError {
-    AdminError::new(net::Kind::NotBuilt, "this node does not have this operation")
-}
-
 /// The operations of the cluster. Each error contains the reason and the next step. Its [`net::Kind`] gives the exit
 /// code.
 #[async_trait]
@@ -92,25 +88,11 @@ pub trait ClusterControl: Send + Sync + 'static {
     /// nothing. Then it makes the joined nodes voters, and sets the virtual address.
     async fn deploy(&self, request: Deploy, progress: Progress) -> Result<(), AdminError>;
 
-    /// As [`Self::deploy`], and sets the tiebreaker of a pair.
-    async fn deploy_with_tiebreaker(
-        &self,
-        _request: Deploy,
-        _tiebreaker: IpAddr,
-        _progress: Progress,
-    ) -> Result<(), AdminError> {
-        Err(not_built())
-    }
-
     /// Checks on all data nodes whether the cluster can use this tiebreaker.
-    async fn check_tiebreaker(&self, _address: IpAddr) -> Result<(), AdminError> {
-        Err(not_built())
-    }
+    async fn check_tiebreaker(&self, address: IpAddr) -> Result<(), AdminError>;
 
     /// The MAC address that answers this node for a tiebreaker.
-    async fn find_tiebreaker(&self, _address: IpAddr) -> Result<String, AdminError> {
-        Err(not_built())
-    }
+    async fn find_tiebreaker(&self, address: IpAddr) -> Result<String, AdminError>;
 
     /// A planned change of the active node. `dry_run` only reports the checks and returns `None`.
     async fn switchover(
@@ -125,37 +107,25 @@ pub trait ClusterControl: Send + Sync + 'static {
 
     /// Stops all nodes without a change of the voters, so that any majority can start the cluster again. With `force`,
     /// nodes that do not answer are left out.
-    async fn stop_all(&self, _force: bool, _progress: Progress) -> Result<(), AdminError> {
-        Err(not_built())
-    }
+    async fn stop_all(&self, force: bool, progress: Progress) -> Result<(), AdminError>;
 
     /// The part of this node in [`Self::stop_all`].
-    async fn stop_as_voter(&self, _progress: Progress) -> Result<(), AdminError> {
-        Err(not_built())
-    }
+    async fn stop_as_voter(&self, progress: Progress) -> Result<(), AdminError>;
 
     /// Connects to a member at another cluster address, until the cluster has recorded its new addresses.
-    async fn set_address(&self, _node: String, _address: String, _progress: Progress) -> Result<(), AdminError> {
-        Err(not_built())
-    }
+    async fn set_address(&self, node: String, address: String, progress: Progress) -> Result<(), AdminError>;
 
     /// Starts the node after [`Self::stop`]. Reports `Starting Cluster (raft)...` and `Starting Cluster (vip)...`.
     async fn start(&self, progress: Progress) -> Result<(), AdminError>;
 
     /// On the active node: makes a member do [`Self::restart_here`].
-    async fn restart(&self, _request: RestartRequest, _progress: Progress) -> Result<(), AdminError> {
-        Err(not_built())
-    }
+    async fn restart(&self, request: RestartRequest, progress: Progress) -> Result<(), AdminError>;
 
     /// If another program is installed: tries it, hands over, and restarts with it. `dry_run` only tries it.
-    async fn restart_here(&self, _dry_run: bool, _progress: Progress) -> Result<(), AdminError> {
-        Err(not_built())
-    }
+    async fn restart_here(&self, dry_run: bool, progress: Progress) -> Result<(), AdminError>;
 
     /// On the active node: raises the version of the data, which closes the way back. `dry_run` only checks.
-    async fn finish_upgrade(&self, _dry_run: bool, _actor: &str) -> Result<(), AdminError> {
-        Err(not_built())
-    }
+    async fn finish_upgrade(&self, dry_run: bool, actor: &str) -> Result<(), AdminError>;
 
     /// Removes a member on the active node. The member is retired, and a new node may have its name.
     async fn remove(&self, node: String, actor: &str, progress: Progress) -> Result<(), AdminError>;
@@ -210,9 +180,7 @@ pub trait ClusterControl: Send + Sync + 'static {
     async fn digests(&self) -> Result<Vec<NodeDigest>, AdminError>;
 
     /// Asks each name of the server from this node, as a product would, for `doctor`.
-    async fn check_names(&self) -> Vec<Check> {
-        Vec::new()
-    }
+    async fn check_names(&self) -> Vec<Check>;
 }
 
 #[derive(Clone, Debug)]
@@ -234,6 +202,8 @@ pub struct Deploy {
     /// `HOST` or `HOST:PORT`, as typed. If this and `vip` are empty, the current ones stay.
     pub names: Vec<String>,
     pub interface: Option<String>,
+    /// For a pair. `None` keeps the current mode.
+    pub tiebreaker: Option<IpAddr>,
     /// Whether only the checks are done.
     pub dry_run: bool,
 }

@@ -90,6 +90,10 @@ pub fn normal() -> ClusterStatus {
     }
 }
 
+fn not_asked<T>() -> Result<T, AdminError> {
+    Err(AdminError::new(Kind::NotBuilt, "this needs a real cluster"))
+}
+
 #[async_trait]
 impl ClusterControl for Cluster {
     async fn status(&self) -> ClusterStatus {
@@ -227,10 +231,10 @@ impl ClusterControl for Cluster {
         Ok(())
     }
     async fn take_sealing_key(&self, _: &[u8]) -> Result<Digest32, AdminError> {
-        Err(AdminError::new(Kind::NotBuilt, "no member asks here"))
+        not_asked()
     }
     async fn certify_node(&self, _: &str, _: &proto::admin::CertifyNodeRequest) -> Result<Vec<u8>, AdminError> {
-        Err(AdminError::new(Kind::NotBuilt, "no member asks here"))
+        not_asked()
     }
     async fn backup(&self) -> Result<Backup, AdminError> {
         let ca = Arc::new(Authority::self_signed("test CA", 1, now()).unwrap());
@@ -248,6 +252,33 @@ impl ClusterControl for Cluster {
         self.calls.lock().push(format!("restore {}", backup.manifest.instances));
         progress.step("Preparing the data...");
         Ok(())
+    }
+    async fn check_tiebreaker(&self, _: std::net::IpAddr) -> Result<(), AdminError> {
+        not_asked()
+    }
+    async fn find_tiebreaker(&self, _: std::net::IpAddr) -> Result<String, AdminError> {
+        not_asked()
+    }
+    async fn stop_all(&self, _: bool, _: Progress) -> Result<(), AdminError> {
+        not_asked()
+    }
+    async fn stop_as_voter(&self, _: Progress) -> Result<(), AdminError> {
+        not_asked()
+    }
+    async fn set_address(&self, _: String, _: String, _: Progress) -> Result<(), AdminError> {
+        not_asked()
+    }
+    async fn restart(&self, _: proto::admin::RestartRequest, _: Progress) -> Result<(), AdminError> {
+        not_asked()
+    }
+    async fn restart_here(&self, _: bool, _: Progress) -> Result<(), AdminError> {
+        not_asked()
+    }
+    async fn finish_upgrade(&self, _: bool, _: &str) -> Result<(), AdminError> {
+        not_asked()
+    }
+    async fn check_names(&self) -> Vec<Check> {
+        Vec::new()
     }
     async fn digests(&self) -> Result<Vec<NodeDigest>, AdminError> {
         let digest = |node: &str| NodeDigest { node: node.into(), digest: Some("aa".into()) };

@@ -216,6 +216,33 @@ impl ClusterControl for Cluster {
     async fn restore(&self, _: Backup, _: bool, _: Progress) -> Result<(), AdminError> {
         not_asked()
     }
+    async fn check_tiebreaker(&self, _: std::net::IpAddr) -> Result<(), AdminError> {
+        not_asked()
+    }
+    async fn find_tiebreaker(&self, _: std::net::IpAddr) -> Result<String, AdminError> {
+        not_asked()
+    }
+    async fn stop_all(&self, _: bool, _: Progress) -> Result<(), AdminError> {
+        not_asked()
+    }
+    async fn stop_as_voter(&self, _: Progress) -> Result<(), AdminError> {
+        not_asked()
+    }
+    async fn set_address(&self, _: String, _: String, _: Progress) -> Result<(), AdminError> {
+        not_asked()
+    }
+    async fn restart(&self, _: proto::admin::RestartRequest, _: Progress) -> Result<(), AdminError> {
+        not_asked()
+    }
+    async fn restart_here(&self, _: bool, _: Progress) -> Result<(), AdminError> {
+        not_asked()
+    }
+    async fn finish_upgrade(&self, _: bool, _: &str) -> Result<(), AdminError> {
+        not_asked()
+    }
+    async fn check_names(&self) -> Vec<Check> {
+        Vec::new()
+    }
     async fn digests(&self) -> Result<Vec<NodeDigest>, AdminError> {
         not_asked()
     }

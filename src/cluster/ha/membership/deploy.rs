@@ -29,22 +29,9 @@ const RAISE: Duration = Duration::from_secs(10);
 /// # Errors
 /// When a check fails, before any change, or when a node does not catch up.
 pub async fn deploy(local: &LocalMember, request: Deploy, progress: &Progress) -> Result<(), AdminError> {
-    deploy_with(local, request, None, progress).await
-}
-
-/// As [`deploy`], and sets the tiebreaker if there is one.
-///
-/// # Errors
-/// See [`deploy`].
-pub async fn deploy_with(
-    local: &LocalMember,
-    request: Deploy,
-    tiebreaker: Option<IpAddr>,
-    progress: &Progress,
-) -> Result<(), AdminError> {
     local.need_active()?;
     let request = with_address(local, request)?;
-    let planned = settings(local, &request, tiebreaker);
+    let planned = settings(local, &request);
     let mode = PairMode::of(&planned);
     let common_name = planned.host_common_name;
     let families = |v6| request.vip.iter().any(|vip| vip.is_ipv6() == v6);
@@ -56,11 +43,11 @@ pub async fn deploy_with(
     }
     let joined = joined(local);
     let mut failed = preflight(local, &request, mode, &joined, progress).await;
-    if let Some(address) = tiebreaker.or(mode.tiebreaker()) {
+    if let Some(address) = request.tiebreaker.or(mode.tiebreaker()) {
         let mut check = tiebreaker::check_for(local, address, &request.vip).await;
         match check.result() {
             // A tiebreaker that is down must not prevent a repair.
-            CheckResult::Failed if tiebreaker.is_none() => check.set_result(CheckResult::Warning),
+            CheckResult::Failed if request.tiebreaker.is_none() => check.set_result(CheckResult::Warning),
             result => failed += usize::from(result == CheckResult::Failed),
         }
         let has_passed = check.result() == CheckResult::Passed;
@@ -88,7 +75,7 @@ pub async fn deploy_with(
     }
     let trying = local.health.trying_address.lock().await;
     let before = local.state().settings().clone();
-    let settings = settings(local, &request, tiebreaker);
+    let settings = settings(local, &request);
     let patience = RAISE + 2 * local.hook_time();
     commit(&*local.ledger(), "deploy", Command::SetSettings { settings }).await?;
     let mut holding = local.health.holding.subscribe();
@@ -172,7 +159,7 @@ fn with_address(local: &LocalMember, mut request: Deploy) -> Result<Deploy, Admi
 
 /// The settings after `request`. The first of new names becomes the host common name. Otherwise that changes only if it
 /// was a node's own address, or an IP address that is given up: a DNS name can be led to the virtual address.
-fn settings(local: &LocalMember, request: &Deploy, tiebreaker: Option<IpAddr>) -> Settings {
+fn settings(local: &LocalMember, request: &Deploy) -> Settings {
     let state = local.state();
     let (before, name) = (state.settings(), &state.settings().host_common_name);
     let mut settings = Settings { vip: request.vip.iter().map(ToString::to_string).collect(), ..before.clone() };
@@ -197,7 +184,7 @@ fn settings(local: &LocalMember, request: &Deploy, tiebreaker: Option<IpAddr>) -
     if let Some(first) = first_name.or(settings.vip.first().cloned()).filter(|_| own || given_up || renamed) {
         settings.host_common_name = first;
     }
-    match tiebreaker {
+    match request.tiebreaker {
         Some(address) => PairMode::Tiebreaker(address).store(&mut settings),
         // A cluster that an older version has deployed stays strict.
         None if !is_deployed(before) && !before.named.contains_key(PairMode::SETTING) => {

@@ -52,15 +52,9 @@ impl proto::calls::Cluster for Service {
     async fn deploy(&self, request: Request<DeployRequest>) -> Result<Replies<DeployReply>, AdminError> {
         use deploy_reply::Reply;
         let (cluster, _) = self.verbs(&request)?;
-        let tiebreaker = tiebreaker(&request.get_ref().tiebreaker)?;
         let deploy = deploy(request.into_inner())?;
         Ok(stream_work(
-            move |progress| async move {
-                match tiebreaker {
-                    Some(address) => cluster.deploy_with_tiebreaker(deploy, address, progress).await,
-                    None => cluster.deploy(deploy, progress).await,
-                }
-            },
+            move |progress| async move { cluster.deploy(deploy, progress).await },
             |told| {
                 let reply = match told {
                     Told::Step(text) => Reply::Step(Step { text }),
@@ -326,7 +320,13 @@ fn given(text: String) -> Option<String> {
 
 fn deploy(request: DeployRequest) -> Result<Deploy, AdminError> {
     let (vip, interface) = (virtual_addresses(&request.vip)?, given(request.interface));
-    Ok(Deploy { vip, names: request.names, interface, dry_run: request.dry_run })
+    Ok(Deploy {
+        vip,
+        names: request.names,
+        interface,
+        tiebreaker: tiebreaker(&request.tiebreaker)?,
+        dry_run: request.dry_run,
+    })
 }
 
 fn tiebreaker(text: &str) -> Result<Option<IpAddr>, AdminError> {
