@@ -1,6 +1,6 @@
 //! The way in for data of licraft `37524fa`, from before data had versions. This crate is frozen: it has its own copy
 //! of each format of that program, and only the entry points use it: the start of a node ([`folder`]), the reader of
-//! backups ([`backup`]), the start of central ([`central`]), REST ([`rest`]), and `audit verify --file` ([`audit`]).
+//! backups ([`backup`]), the start of central ([`central`]), and `audit verify --file` ([`audit`]).
 //!
 //! It writes records and commands as data version 1 has them. Every later program reads those, so a new field or
 //! command needs no change here. `docs/upgrade-older.md` describes the upgrade for operators.
@@ -14,7 +14,6 @@ mod image;
 mod log;
 mod records;
 mod replay;
-pub mod rest;
 mod server;
 mod snapshot;
 

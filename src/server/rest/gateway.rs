@@ -174,15 +174,13 @@ async fn call(app: Api, client: Repeatable, operation: Arc<Operation>, request: 
 /// Makes the message of a request from its path and its query or body.
 async fn read(operation: &Operation, paths: &RawPathParams, request: Request) -> Result<DynamicMessage, Problem> {
     let query = request.uri().query().unwrap_or_default().as_bytes();
-    let mut named: Vec<(String, String)> = form_urlencoded::parse(query).into_owned().collect();
-    legacy::rest::query(operation.method.full_name(), &mut named).map_err(Problem::invalid)?;
+    let named: Vec<(String, String)> = form_urlencoded::parse(query).into_owned().collect();
     let mut asked = DynamicMessage::new(operation.method.input());
     if operation.body {
-        let mut json: Json = match operation.method.full_name() {
+        let json: Json = match operation.method.full_name() {
             "licraft.admin.VirtualAccounts.Create" => super::incumbent::new_virtual_account(request).await?,
             _ => json_body(request, operation.largest()).await?,
         };
-        legacy::rest::body(operation.method.full_name(), &mut json).map_err(Problem::invalid)?;
         from_json(&mut asked, &json).map_err(Problem::invalid)?;
         if !named.is_empty() {
             return Err(Problem::invalid("this call takes its values in the body, not in the address"));
