@@ -38,7 +38,7 @@ impl Served {
             replica: member.replica.clone(),
             ingress: member.ingress.clone(),
             twins: member.twins.clone(),
-            endpoint: Endpoint::new(member.config.public_address(), member.config.https.product.port()),
+            endpoint: Endpoint { host: member.config.public_address(), port: member.config.https.product.port() },
             ready: Arc::default(),
         }
     }

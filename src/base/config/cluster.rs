@@ -8,7 +8,6 @@ use std::path::PathBuf;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Cluster {
     /// The public addresses of all nodes. Only the first may found the cluster.
     #[serde(deserialize_with = "peers")]

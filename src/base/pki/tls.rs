@@ -194,7 +194,6 @@ fn member(cert_der: &[u8], keys: &MemberKeys) -> Result<(u64, String, bool), Pki
 /// The node that a refused certificate claims to be. Nothing proves the claim, so it serves only for diagnosis.
 #[derive(Debug, thiserror::Error)]
 #[error("{why}")]
-#[non_exhaustive]
 pub struct UntrustedNode {
     pub node: u64,
     pub cluster: String,

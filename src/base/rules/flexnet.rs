@@ -18,7 +18,6 @@ const NAMED_FAULTS: usize = 10;
 
 /// A converted options file.
 #[derive(Debug, Default)]
-#[non_exhaustive]
 pub struct Conversion {
     pub file: RuleFile,
     pub skipped: Vec<Skipped>,
@@ -34,7 +33,6 @@ pub struct Conversion {
 
 /// A line that the rule file does not express, or only in part.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct Skipped {
     pub line: usize,
     pub text: String,

@@ -20,7 +20,6 @@ const MEMBER_KEYS: [(&str, MemberKind); 3] =
 
 /// The groups and rules of an account. `docs/allocation.md` describes its TOML form.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct RuleFile {
     /// If set, the file cannot be applied to another account.
     pub account: Option<String>,
@@ -35,7 +34,6 @@ pub struct RuleFile {
 
 /// The groups and rules of one virtual account.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Section {
     pub groups: BTreeMap<String, Members>,
     /// For some of the `groups`: the kinds of members that the file leaves as they are.

@@ -49,7 +49,7 @@ fn rules(f: &mut Formatter<'_>, kind: RuleKind, all: &LicenseRules) -> Result {
     let value = |count: u64| match kind.value() {
         RuleValue::None => "true".to_owned(),
         RuleValue::Seconds => string(&input::duration::text(count)),
-        _ => count.to_string(),
+        RuleValue::Licenses => count.to_string(),
     };
     if let [(NamedTarget::Everyone, count)] = rules[..] {
         writeln!(f, "{kind} = {}", value(count))

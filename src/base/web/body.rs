@@ -17,7 +17,6 @@ use tokio::time::{Sleep, sleep, timeout};
 
 /// The size of the largest body that a call accepts, and the time in which it must arrive.
 #[derive(Clone, Copy)]
-#[non_exhaustive]
 pub struct BodyLimits {
     largest: usize,
     patience: Duration,

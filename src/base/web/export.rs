@@ -35,7 +35,6 @@ const LONGEST_WAIT: Duration = Duration::from_secs(50);
 pub type Pieces<T = Bytes> = BoxStream<'static, Result<T, AdminError>>;
 
 /// A response whose size is known before it is sent.
-#[non_exhaustive]
 pub struct Measured<H> {
     /// What the export has returned.
     pub result: H,

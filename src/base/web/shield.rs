@@ -25,7 +25,6 @@ const MAX_KEPT: usize = 3_900;
 
 /// The kind of web UI. Each has its own cookies, because a browser shares cookies between all ports of a host.
 #[derive(Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Site {
     Node,
     Central,

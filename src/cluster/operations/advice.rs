@@ -5,7 +5,6 @@ use serde::Serialize;
 
 /// One step for an administrator.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct Advice {
     pub action: Remedy,
     /// The node on which to act.
@@ -37,7 +36,6 @@ impl Advice {
 /// The kind of an [`Advice`]. `proto/admin.proto` describes each one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Remedy {
     Wait,
     StartNode,

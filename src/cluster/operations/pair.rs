@@ -7,7 +7,6 @@ use std::time::Duration;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum PairMode {
     /// The service needs both nodes.
     #[default]
@@ -71,7 +70,6 @@ pub fn tiebreaker_assumption(address: IpAddr) -> String {
 
 /// A setting with a number of seconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Seconds {
     pub key: &'static str,
     pub default: &'static str,

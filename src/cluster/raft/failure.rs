@@ -7,7 +7,6 @@ use std::io::{self, ErrorKind};
 
 /// The cause of the last failed call to a peer.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Failure {
     /// With the resolver's error.
     Unresolved(String),

@@ -15,7 +15,6 @@ pub(super) const CLAIM: [u8; 6] = *b"\x02claim";
 
 /// What another host has said about an address.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Frame {
     /// It has the address. `is_reply` shows that it has also heard this host.
     Owns { address: IpAddr, hardware: String, is_reply: bool },

@@ -202,8 +202,7 @@ impl Server {
             replaces: None,
         };
         must(&memory, token(TOKEN))?;
-        let mut for_jobs = CommandOptions::default();
-        for_jobs.is_for_jobs = true;
+        let for_jobs = CommandOptions { is_for_jobs: true, ..CommandOptions::default() };
         must(&memory, memory.state().command_with(token(JOB_TOKEN), for_jobs))?;
         let marked_token = agent::marked_token(root.cert_der(), &"m".repeat(43));
         must(&memory, token(&marked_token))?;
@@ -252,8 +251,8 @@ impl Server {
         };
         let begin = Command::BeginResealing { key, previous, cluster_ca, server_key: None, node_keys: BTreeMap::new() };
         let former = former.cert_der().into();
-        let mut options = CommandOptions::default();
-        options.ca_link = Some(CaLink::new(former, link.clone()));
+        let options =
+            CommandOptions { ca_link: Some(CaLink { former, link: link.clone() }), ..CommandOptions::default() };
         must(&self.memory, self.memory.state().command_with(begin, options))?;
 
         let mut secrets = Vec::new();

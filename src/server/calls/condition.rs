@@ -13,8 +13,10 @@ impl Expected {
     /// Makes a command that is carried out only if `thing` is as expected.
     pub fn condition(&self, thing: &RecordKey, command: Command) -> Result<Command, AdminError> {
         let state = self.0.as_ref().ok_or_else(Refusal::changed)?;
-        let mut options = CommandOptions::default();
-        options.expected = vec![state.record(thing).ok_or_else(Refusal::changed)?];
+        let options = CommandOptions {
+            expected: vec![state.record(thing).ok_or_else(Refusal::changed)?],
+            ..CommandOptions::default()
+        };
         Ok(state.command_with(command, options))
     }
 

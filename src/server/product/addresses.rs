@@ -8,7 +8,6 @@ use std::net::IpAddr;
 
 /// The address of the listener at which a request has arrived. It is an extension of each request.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct Listener(IpAddr);
 
 impl From<IpAddr> for Listener {

@@ -28,14 +28,14 @@ pub(super) fn to_uris(binding: &TokenBinding) -> Vec<String> {
 /// The certificate of an unbound product has none of these names, and neither has one from an earlier release.
 pub(super) fn from_uris(uris: &[String]) -> TokenBinding {
     let find = |prefix: &str| uris.iter().find_map(|uri| uri.strip_prefix(prefix));
-    let mut binding = TokenBinding::default();
-    binding.user = find(USER_URI).and_then(decode).unwrap_or_default();
-    binding.group = find(GROUP_URI).and_then(|id| id.parse().ok()).map(GroupId);
-    binding.group_name = find(GROUP_NAME_URI).and_then(|text| {
-        let (va, name) = text.split_once(':')?;
-        Some((VirtualAccountId(va.parse().ok()?), decode(name)?))
-    });
-    binding
+    TokenBinding {
+        user: find(USER_URI).and_then(decode).unwrap_or_default(),
+        group: find(GROUP_URI).and_then(|id| id.parse().ok()).map(GroupId),
+        group_name: find(GROUP_NAME_URI).and_then(|text| {
+            let (va, name) = text.split_once(':')?;
+            Some((VirtualAccountId(va.parse().ok()?), decode(name)?))
+        }),
+    }
 }
 
 fn decode(text: &str) -> Option<String> {

@@ -22,17 +22,9 @@ pub enum Serving {
 
 /// The public address and the product port of a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Endpoint {
     pub host: String,
     pub port: u16,
-}
-
-impl Endpoint {
-    #[must_use]
-    pub const fn new(host: String, port: u16) -> Self {
-        Self { host, port }
-    }
 }
 
 /// Returns [`Serving`] from memory. Each request calls it once.

@@ -102,7 +102,7 @@ impl Service {
         let state = self.context.ledger.state();
         let with_seat = |entry: IdleSeats| {
             let license = state.license_by_tag(account_of(&state, state.instance(id)?.va)?.id, &entry.tag)?;
-            Some((IdleSeat::new(id, license.id, entry.count, entry.seconds), entry))
+            Some((IdleSeat { instance: id, license: license.id, count: entry.count, seconds: entry.seconds }, entry))
         };
         let mut reported: Vec<_> = idle.into_iter().filter_map(with_seat).collect();
         let mut reclaimed = Vec::new();

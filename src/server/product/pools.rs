@@ -55,11 +55,13 @@ impl Service {
         let query =
             serde_json::from_slice(&envelope.verify()?).ok().filter(|query: &PoolQuery| query.protocol == PROTOCOL);
         let query = query.ok_or_else(|| malformed(format!("a pool query needs protocol {PROTOCOL} and time")))?;
-        let mut inquiry = Inquiry::default();
-        inquiry.user.clone_from(&query.user);
-        inquiry.label.clone_from(&query.label);
-        inquiry.host.clone_from(&query.host);
-        inquiry.address = source.to_canonical().to_string();
+        let mut inquiry = Inquiry {
+            user: query.user.clone(),
+            label: query.label.clone(),
+            host: query.host.clone(),
+            address: source.to_canonical().to_string(),
+            ..Inquiry::default()
+        };
         if [&query.user, &query.label, &query.host].iter().any(|name| name.len() > license::MAX_TEXT) {
             return Err(malformed("the user, the label or the host is too long"));
         }

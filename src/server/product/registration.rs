@@ -173,8 +173,7 @@ impl Service {
         };
         let binding = binding::from_uris(&uris(&old).map_err(internal)?);
         if binding != TokenBinding::default() && self.context.ledger.state().has_lasting_bindings() {
-            let mut options = CommandOptions::default();
-            options.binding = Some(binding);
+            let options = CommandOptions { binding: Some(binding), ..CommandOptions::default() };
             command = self.context.ledger.state().command_with(command, options);
         }
         let outcome = self.propose("product", command).await?;

@@ -20,9 +20,11 @@ impl Service {
         if !state.has_token_history() || !token.is_new_rejection(&requester, self.now()) {
             return;
         }
-        let mut options = CommandOptions::default();
-        options.host = Some(product.to_owned());
-        options.source = self.upload.is_none().then(|| source.to_string());
+        let options = CommandOptions {
+            host: Some(product.to_owned()),
+            source: self.upload.is_none().then(|| source.to_string()),
+            ..CommandOptions::default()
+        };
         let command = state.command_with(Command::NoteRejection { token: token.id, requester }, options);
         if self.limiter.take(source, Instant::now()).is_ok()
             && let Err(problem) = self.propose("product", command).await

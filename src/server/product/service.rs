@@ -520,12 +520,13 @@ pub(super) fn request_options(
     machine: Option<String>,
     address: Option<IpAddr>,
 ) -> CommandOptions {
-    let mut options = CommandOptions::default();
-    options.enforces = enforces;
-    options.host = host;
-    options.machine = machine;
-    options.source = address.map(|address| address.to_string());
-    options
+    CommandOptions {
+        enforces,
+        host,
+        machine,
+        source: address.map(|address| address.to_string()),
+        ..CommandOptions::default()
+    }
 }
 
 /// Leaves out what some nodes do not support, and a version that has not changed.

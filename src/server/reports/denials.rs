@@ -270,7 +270,7 @@ pub(crate) fn as_events(scope: &Scope<'_>, asked: &Asked) -> Table {
                 let user = if user.is_empty() { String::new() } else { format!(" (user {user})") };
                 let (failure, kind) = match record.reason {
                     DenialReason::Token(_) => ("could not register", "token-rejected"),
-                    _ => ("was denied a license", "license-refused"),
+                    DenialReason::License(_) => ("was denied a license", "license-refused"),
                 };
                 (format!("{name}{user} {failure}. {}", why(scope.state, record)), Some(account), kind)
             }

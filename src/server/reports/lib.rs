@@ -156,7 +156,6 @@ impl<'a> Scope<'a> {
 }
 
 /// A value of a filter that a report cannot use.
-#[non_exhaustive]
 pub struct BadFilter {
     pub message: String,
     pub hint: &'static str,

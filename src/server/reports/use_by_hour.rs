@@ -28,7 +28,6 @@ const COLUMNS: &[Column] = &[
 ];
 
 /// The chart of one pool.
-#[non_exhaustive]
 pub struct Week {
     pub license: Cell,
     pub place: Cell,

@@ -24,8 +24,7 @@ fn server() -> (JobPool, VirtualAccountId) {
             kind: values.kind().into(),
             message: String::new(),
         };
-        let mut options = CommandOptions::default();
-        options.event = Some(values.into());
+        let options = CommandOptions { event: Some(values.into()), ..CommandOptions::default() };
         pool.run(pool.state.command_with(Command::NoteEvent { event }, options));
     }
     for values in samples::alerts(va) {
@@ -144,10 +143,8 @@ fn a_stored_transfer_that_cannot_be_split_names_neither_side() {
 fn options_are_one_wrapper_from_version_11_on_and_have_the_same_effect_before() {
     let tokens = [10, DATA_VERSION].map(|version| {
         let mut pool = JobPool::of_version(version, 1);
-        let mut options = CommandOptions::default();
-        options.is_for_jobs = true;
-        options.never_expires = true;
-        options.user = "ann".into();
+        let options =
+            CommandOptions { is_for_jobs: true, never_expires: true, user: "ann".into(), ..CommandOptions::default() };
         let plain = create_token(pool.va, [9; 32], 30, 0, false);
         let command = pool.state.command_with(plain.clone(), options.clone());
         assert_eq!(matches!(&command, Command::WithOptions { command, .. } if **command == plain), version > 10);

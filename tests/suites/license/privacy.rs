@@ -106,8 +106,7 @@ pub fn erase(pool: &mut JobPool, user: &str) -> UserTraces {
     // Small parts, so that an erasure has several commands.
     for (number, records) in traces.records.chunks(20).enumerate() {
         let command = Command::EraseUser { user: user.into(), records: records.to_vec(), is_continued: number > 0 };
-        let mut options = CommandOptions::default();
-        options.erased_hosts.clone_from(&traces.hosts);
+        let options = CommandOptions { erased_hosts: traces.hosts.clone(), ..CommandOptions::default() };
         assert_eq!(run_checked(pool, pool.state.command_with(command, options)), Outcome::Done);
     }
     traces

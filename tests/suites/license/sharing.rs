@@ -85,8 +85,7 @@ fn the_choice_applies_from_the_next_synchronization_that_begins() {
     let [ann, bob] = ["desk-1", "desk-2"].map(|host| pool.start(host, ""));
     assert!(pool.request(ann, "ann", (TAG, 1), false).is_none());
     assert!(pool.request(bob, "bob", (TAG, 1), false).is_some());
-    let mut advice = VendorAdvice::default();
-    advice.to_buy = 1;
+    let advice = VendorAdvice { to_buy: 1, ..VendorAdvice::default() };
     pool.run(Command::NoteAdvice { advice: vec![(pool.license, advice)] });
     pool.run(Command::BeginSync { account });
 

@@ -261,8 +261,7 @@ fn a_replaced_or_suspended_term_is_neither_renewed_nor_bought() {
         assert_eq!(advice(&mut pool).1, 4);
 
         let at = sold.terms[0].end.unwrap();
-        let mut end = license::TermEnd::new(1, at, None, is_suspended);
-        end.is_replaced = !is_suspended;
+        let end = license::TermEnd { series: 1, end: at, grace_until: None, is_suspended, is_replaced: !is_suspended };
         let account = pool.state.accounts().next().unwrap().id;
         let Outcome::SyncBegun { seq } = pool.run(Command::BeginSync { account }) else { panic!() };
         let command = Box::new(fixtures::rig::complete(account, seq, vec![sold]));

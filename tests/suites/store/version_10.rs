@@ -44,7 +44,11 @@ fn ended() -> Requests {
     let Outcome::SyncBegun { seq } = server.run(Command::BeginSync { account }) else { panic!() };
     let term = Term { start, end: Some(end), series: 1, ..perpetual(5) };
     let command = Box::new(complete(account, seq, vec![entitlement("ENDING", vec![term])]));
-    let ends = [("ENDING".to_owned(), vec![TermEnd::new(1, end, Some(end), true)])].into();
+    let ends = [(
+        "ENDING".to_owned(),
+        vec![TermEnd { series: 1, end, grace_until: Some(end), is_suspended: true, is_replaced: false }],
+    )]
+    .into();
     assert_eq!(server.run(Command::WithTermEnds { ends, command }), Outcome::Done);
     server.run_at(end, Command::PassTime);
     let license = server.state.license_by_tag(account, "ENDING").unwrap().id;

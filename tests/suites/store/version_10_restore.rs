@@ -89,10 +89,11 @@ fn readmitted(version: u64) -> (Requests, (String, Vec<String>)) {
     let mut site = Site::new(version);
     let last_id = site.server.state.meta().last_id;
     assert_eq!(site.server.run(Command::SkipIds { ids: 100 }), Outcome::Done);
-    let mut binding = TokenBinding::default();
-    binding.user = "ann".into();
-    binding.group = Some(GroupId(last_id + 1));
-    binding.group_name = Some((site.va, "design".into()));
+    let binding = TokenBinding {
+        user: "ann".into(),
+        group: Some(GroupId(last_id + 1)),
+        group_name: Some((site.va, "design".into())),
+    };
     let command = Command::Readmit {
         former: InstanceId(last_id + 3),
         account: site.account,

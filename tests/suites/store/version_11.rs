@@ -40,8 +40,7 @@ pub fn requests() -> Vec<Requests> {
     let operation =
         EventValues::OperationRequested { administrator: Text::new("ann"), operation: Text::new("a drill") };
     server.run(operation.command(Severity::Informational, &server.state));
-    let mut options = CommandOptions::default();
-    options.root_hash = Some([7; 32]);
+    let options = CommandOptions { root_hash: Some([7; 32]), ..CommandOptions::default() };
     let vendor = |vendor, root: &str| Command::SetVendor {
         vendor,
         name: "Awaited".into(),
@@ -77,19 +76,16 @@ fn machines() -> Requests {
             let sender = Sender { seats: Some(Vec::new()), borrow_days, ..Sender::default() };
             Command::Numbered { instance, number, digest: [9; 32], action: authorize(&[("DESK", 1)]), sender }
         };
-        let mut options = CommandOptions::default();
-        options.machine = Some("lab".into());
+        let options = CommandOptions { machine: Some("lab".into()), ..CommandOptions::default() };
         server.run(server.state.command_with(request(1, Some(3)), options));
-        let mut options = CommandOptions::default();
-        options.ends_borrowing = true;
+        let options = CommandOptions { ends_borrowing: true, ..CommandOptions::default() };
         server.run(server.state.command_with(request(2, None), options));
     }
     let license = server.state.license_by_tag(account, "DESK").unwrap().id;
     assert!(server.state.record(&RecordKey::HistoryStart).is_some(), "seats were used before the upgrade");
     assert_eq!(server.state.pool(default_va, license).unwrap().in_use, 1);
     let traces = server.state.user_traces("host-64").unwrap();
-    let mut options = CommandOptions::default();
-    options.erased_hosts = vec!["host-65".into()];
+    let options = CommandOptions { erased_hosts: vec!["host-65".into()], ..CommandOptions::default() };
     let records = [traces.records, server.state.user_traces("host-65").unwrap().records].concat();
     server.run(
         server.state.command_with(Command::EraseUser { user: "host-64".into(), records, is_continued: false }, options),
@@ -146,7 +142,7 @@ fn upgrade() -> Requests {
     let expired = |server: &Server| server.state.alerts().filter(|a| a.key.kind == AlertKind::LicensesExpired).count();
     let now = server.state.now();
     let basic = Term { start: Millis(now.0 - Millis::DAY), end: Some(now), series: 7, ..perpetual(5) };
-    let mut end = TermEnd::new(7, now, Some(now), false);
+    let mut end = TermEnd { series: 7, end: now, grace_until: Some(now), is_suspended: false, is_replaced: false };
     let mut alerts = Vec::new();
     for is_replaced in [false, true] {
         end.is_replaced = is_replaced;

@@ -51,8 +51,7 @@ pub fn requests() -> Vec<Requests> {
             count: Some(count),
         });
     }
-    let mut advice = VendorAdvice::default();
-    advice.to_buy = 2;
+    let advice = VendorAdvice { to_buy: 2, ..VendorAdvice::default() };
     server.run(Command::NoteAdvice { advice: vec![(license, advice)] });
     denied_jobs(&mut server, va);
     assert!(["Substitute", "BorrowingByRule"].iter().all(|denial| server.outcomes.contains(denial)));

@@ -102,9 +102,7 @@ impl Server {
             export_controlled: false,
             replaces: None,
         };
-        let mut options = CommandOptions::default();
-        options.is_for_jobs = is_for_jobs;
-        options.never_expires = true;
+        let options = CommandOptions { is_for_jobs, never_expires: true, ..CommandOptions::default() };
         create(&*self.ledger, self.ledger.state().command_with(command, options)).await?;
         Ok(text)
     }

@@ -97,7 +97,6 @@ pub(super) fn of_chat(secret: &str) -> Result<Url, WrongValue> {
 
 /// Who reads a channel.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Audience {
     /// They want to hear of a cause once.
     People,

@@ -7,7 +7,6 @@ use serde::{Deserialize, Serialize};
 
 /// The latest attestation of an account.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct StoredAttestation {
     pub account: AccountId,
     /// The customer's ID in the vendor's billing system, from the document. Empty if there is none.

@@ -7,7 +7,6 @@ use serde::{Deserialize, Serialize};
 
 /// A vendor whose central this server trusts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Vendor<'a> {
     pub id: VendorId,
     pub name: &'a str,
@@ -21,7 +20,6 @@ pub struct Vendor<'a> {
 
 /// The record of a [`Vendor`]. For the first vendor it is optional, and has neither root nor URL.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct StoredVendor {
     pub id: VendorId,
     pub name: String,

@@ -18,7 +18,6 @@ pub type NamedRule = (LicenseId, RuleKind, NamedTarget);
 
 /// Changes of groups, rules and overage limits that are made together.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct RuleChanges {
     pub(crate) account: AccountId,
     /// The [`State::rule_revision`] from which they start.
@@ -60,7 +59,6 @@ pub(crate) struct RuleChange {
 
 /// One line of a difference. A changed count is a removal and an addition.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct RuleDifference {
     /// `None` for an overage limit.
     pub va: Option<VirtualAccountId>,

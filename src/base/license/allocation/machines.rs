@@ -8,7 +8,6 @@ use serde::{Deserialize, Serialize};
 
 /// The machine of an instance that has requested a license per device. It lasts as long as any license of the instance.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct InstanceMachine {
     pub instance: InstanceId,
     /// A hash that the agent computes.

@@ -9,7 +9,6 @@ use std::fmt;
 
 /// An administrator's rule for one license in one virtual account.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct AllocationRule {
     pub va: VirtualAccountId,
     /// Can be [`LicenseId::ALL`].
@@ -24,7 +23,6 @@ pub struct AllocationRule {
 
 /// What a rule does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum RuleKind {
     Reserve,
     Cap,
@@ -46,7 +44,6 @@ pub enum RuleKind {
 
 /// What the count of a rule means.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum RuleValue {
     /// The count is 0.
     None,
@@ -143,7 +140,6 @@ impl LicenseId {
 
 /// To whom a rule applies.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum RuleTarget {
     /// In a stored rule, the name is folded like [`crate::Holder::folded_user`].
     User(SmolStr),
@@ -154,7 +150,6 @@ pub enum RuleTarget {
 
 /// A [`RuleTarget`] as an administrator writes it. Its group need not exist yet.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum NamedTarget {
     Everyone,
     Group(String),
@@ -223,7 +218,6 @@ impl fmt::Display for AllocationRule {
 
 /// When a rule was last used. Its key is that of the rule.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct RuleUse {
     pub va: VirtualAccountId,
     pub license: LicenseId,
@@ -236,7 +230,6 @@ pub struct RuleUse {
 
 /// A product that got a license although a rule might have applied to it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Bypass {
     pub at: Millis,
     pub license: LicenseId,
@@ -247,7 +240,6 @@ pub struct Bypass {
 
 /// The last change of the groups, rules and overage limits of an account.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct RuleRevision {
     pub account: AccountId,
     pub number: u64,
@@ -257,7 +249,6 @@ pub struct RuleRevision {
 
 /// A named set of users, hosts and subnets in a virtual account.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct AllocationGroup {
     pub id: GroupId,
     pub va: VirtualAccountId,
@@ -268,7 +259,6 @@ pub struct AllocationGroup {
 
 /// One member of a group. Each has its own record, because a group can be larger than a record.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct GroupMember {
     pub group: GroupId,
     pub kind: MemberKind,
@@ -278,7 +268,6 @@ pub struct GroupMember {
 
 /// What a member of a group is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum MemberKind {
     User,
     Host,
@@ -287,7 +276,6 @@ pub enum MemberKind {
 
 /// A virtual account whose groups have changed, while some of its instances still count for their old groups.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Regrouping {
     pub va: VirtualAccountId,
     /// The last instance that is up to date.

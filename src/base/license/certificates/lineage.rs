@@ -10,7 +10,6 @@ use serde::{Deserialize, Serialize};
 
 /// The certificate by which products know one cluster CA.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct CaGeneration {
     /// DER. The first CA has signed its own, and each later one is signed by its predecessor.
     pub certificate: Vec<u8>,
@@ -28,7 +27,6 @@ impl CaGeneration {
 
 /// The cluster CAs, newest first. The first key rotation creates this record.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct CaLineage {
     pub generations: Vec<CaGeneration>,
 }

@@ -13,7 +13,6 @@ use std::borrow::Cow;
 /// The options of a command, which [`State::command_with`] adds to it. A new option is a field at the end, whose default
 /// value means what the command has done before.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct CommandOptions {
     // Those of product requests come first, because the log omits the empty fields at the end.
     /// For [`Command::Numbered`] and [`Command::NoteRejection`]: the IP address of the product.
@@ -66,19 +65,11 @@ pub struct CommandOptions {
 
 /// What leads from a replaced cluster CA to the new one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct CaLink {
     /// The certificate of the replaced CA, as DER.
     pub former: Vec<u8>,
     /// The key of the new CA, certified by the replaced one.
     pub link: Vec<u8>,
-}
-
-impl CaLink {
-    #[must_use]
-    pub const fn new(former: Vec<u8>, link: Vec<u8>) -> Self {
-        Self { former, link }
-    }
 }
 
 impl State {

@@ -10,7 +10,6 @@ use smol_str::SmolStr;
 
 /// The time in which one product had the same seats of one license, for the same user and label.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Hold {
     /// Increases over the whole server in the order in which holds are recorded, also across a restore. 0 while it lasts.
     pub number: u64,
@@ -35,7 +34,6 @@ pub struct Hold {
 
 /// How a [`Hold`] ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum HoldEnding {
     /// The product gave the seats back.
     Released,
@@ -68,7 +66,6 @@ names!(HoldEnding {
 
 /// What only the start or the course of a running [`Hold`] can tell. Most holds need no such record.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct HoldNote {
     pub instance: InstanceId,
     pub license: LicenseId,
@@ -80,7 +77,6 @@ pub struct HoldNote {
 
 /// The newest [`Hold::number`]. Its hold may have been deleted.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct LastHold {
     pub number: u64,
 }

@@ -10,7 +10,6 @@ const ALWAYS_FULL_PERCENT: u64 = 90;
 
 /// The facts of the last [`Requirement::DAYS`], or since the pool last grew.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Pressure {
     /// The days on which a wait ended or still lasts, and the longest wait in milliseconds.
     pub days_with_waits: usize,

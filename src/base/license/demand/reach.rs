@@ -8,14 +8,12 @@ use serde::{Deserialize, Serialize};
 
 /// When an upgrade began the seat history of a server whose floating seats were already in use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct HistoryStart {
     pub at: Millis,
 }
 
 /// The term that expires next or has just expired, and how much of it is recorded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct RecordedTerm {
     pub start: Millis,
     pub end: Millis,

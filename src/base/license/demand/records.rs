@@ -7,7 +7,6 @@ use smol_str::SmolStr;
 
 /// A denied license that somebody still needs. Retries update it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct UnmetDemand {
     pub va: VirtualAccountId,
     /// The requester and the tag. Jobs that follow each other are one requester, because a retry is a new job.
@@ -37,7 +36,6 @@ pub struct UnmetDemand {
 
 /// Counters of a pool that never decrease, for metrics.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct DemandTotals {
     pub va: VirtualAccountId,
     pub license: LicenseId,
@@ -52,7 +50,6 @@ pub struct DemandTotals {
 
 /// A part of the demand log of a pool.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct DemandBlock {
     /// Counts the blocks of all pools.
     pub number: u64,
@@ -80,7 +77,6 @@ impl DemandBlock {
 
 /// An entry of the demand log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct DemandEntry {
     pub at: Millis,
     pub kind: DemandKind,
@@ -101,7 +97,6 @@ pub struct DemandEntry {
 
 /// What a [`DemandEntry`] records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum DemandKind {
     Taken,
     /// Taken by a request that was willing to wait.
@@ -124,7 +119,6 @@ pub enum DemandKind {
 
 /// One request that was denied or had to wait, with its retries.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct DenialRecord {
     /// Counts the records of the whole server.
     pub number: u64,
@@ -156,7 +150,6 @@ pub struct DenialRecord {
 
 /// Who has made a request. A text is empty if the server does not know it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Requester {
     /// It may be gone. 0 if the product could not register.
     pub instance: InstanceId,
@@ -170,7 +163,6 @@ pub struct Requester {
 
 /// Why a request was not granted at once.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum DenialReason {
     License(Denial),
     /// The token has rejected the registration.
@@ -179,7 +171,6 @@ pub enum DenialReason {
 
 /// What became of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum DenialOutcome {
     Denied,
     Waiting,

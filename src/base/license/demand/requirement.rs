@@ -19,7 +19,6 @@ const YEAR: u64 = 365;
 
 /// What the products of a virtual account need of a license, whatever is purchased.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Requirement {
     /// For floating seats, what was needed on [`Self::BUY_DAYS`] of the last [`Self::DAYS`]. With a short record, it is
     /// at least the highest need that the purchase has covered.

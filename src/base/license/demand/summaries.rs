@@ -11,7 +11,6 @@ pub const HOURS: usize = 24;
 
 /// What happened in a floating pool on one day (UTC). [`crate::SeatUse`] has the seat-hours of each user and label.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct PoolDay {
     pub va: VirtualAccountId,
     pub license: LicenseId,
@@ -39,7 +38,6 @@ pub struct PoolDay {
 
 /// The most seats that were in use or denied at one time of a day.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Need {
     /// For the license together with its substitutes, and for the substitutes alone.
     pub seats: u64,
@@ -52,7 +50,6 @@ pub struct Need {
 
 /// An entry of [`crate::Command::NoteNeeds`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct DayNeed {
     pub va: VirtualAccountId,
     pub license: LicenseId,

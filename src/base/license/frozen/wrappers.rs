@@ -99,7 +99,7 @@ pub fn unwrapped<'a>(command: &'a Command, options: &mut CommandOptions) -> &'a 
             command
         }
         Command::WithCaLink { former, link, command } => {
-            options.ca_link = Some(CaLink::new(former.clone(), link.clone()));
+            options.ca_link = Some(CaLink { former: former.clone(), link: link.clone() });
             command
         }
         Command::IfUnchanged { record, command } => {

@@ -14,7 +14,6 @@ const ONE_COPY: &str = " Changes now exist on one disk only.";
 
 /// The words of an alert.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct AlertText {
     pub message: String,
     /// The next step.

@@ -154,7 +154,6 @@ values! {
 
 /// How far the grace period after the end of a term has run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum Grace {
     None,
     Running,
@@ -164,7 +163,6 @@ pub enum Grace {
 
 /// What helps the products that were denied a license.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum DenialRemedy {
     /// More licenses, or another rule.
     Licenses,
@@ -175,7 +173,6 @@ pub enum DenialRemedy {
 
 /// A certificate that nodes cannot renew by themselves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum Credential {
     ClusterCa,
     PreviousClusterCa,

@@ -16,7 +16,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// Why alerts are open.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum AlertCause {
     /// Terms of an account end at this time. The kind says whether they will expire, have expired or are suspended.
     TermEnd(AccountId, AlertKind, Millis),
@@ -163,7 +162,6 @@ impl<'a> Lapse<'a> {
 
 /// The alerts with one cause.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct AlertGroup<'a> {
     pub cause: AlertCause,
     /// The alert that names the cause is first. It stands for the group.

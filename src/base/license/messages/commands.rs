@@ -11,7 +11,6 @@ use crate::state::State;
 
 /// An alert before it is raised.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct NewAlert {
     pub key: AlertKey,
     pub severity: Severity,

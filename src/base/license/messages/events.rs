@@ -168,7 +168,6 @@ values! {
 
 /// A license with a count.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct LicenseCount {
     pub license: Text,
     pub count: u64,
@@ -176,7 +175,6 @@ pub struct LicenseCount {
 
 /// Why a product has lost a seat that it did not release.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum SeatEnding {
     LeaseExpired,
     FreedByAdministrator,
@@ -186,7 +184,6 @@ pub enum SeatEnding {
 
 /// What the vendor's policy does when two copies of a product instance run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum CopyEffect {
     CountedOnce,
     CountedTwice,
@@ -195,7 +192,6 @@ pub enum CopyEffect {
 
 /// A difference between user names that no longer counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum Spelling {
     Case,
     Domain,

@@ -51,7 +51,6 @@ macro_rules! values {
     ) => {
         $(#[doc = $doc])*
         #[derive($($derived),+)]
-        #[non_exhaustive]
         pub enum $name {
             $($(#[doc = $note])* $variant { $($field: $type),* },)+
         }
@@ -206,7 +205,6 @@ erasable! {
 
 /// Who has acted. Its host and address are erased together with its user.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Product {
     /// For a job that has a name, it is that name.
     pub host: Host,
@@ -257,7 +255,6 @@ impl Value for Product {
 
 /// A virtual account, with the name that it had at the time.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct VirtualAccountName {
     pub id: VirtualAccountId,
     /// `None` for a reader who may not see the virtual account.
@@ -363,7 +360,6 @@ impl Value for Rule {
 
 /// A member of a group.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum GroupEntry {
     User(ProductUser),
     Host(Host),

@@ -8,7 +8,6 @@ use serde::{Deserialize, Serialize};
 
 /// The record that holds an alert.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum AlertPlace {
     Open(AlertKey),
     Cleared(u64),
@@ -18,7 +17,6 @@ pub enum AlertPlace {
 /// The values of an alert. They are a record of their own, because callers build an [`Alert`], which therefore cannot
 /// get a field.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct StoredAlertValues {
     pub place: AlertPlace,
     pub values: AlertValues,
@@ -26,7 +24,6 @@ pub struct StoredAlertValues {
 
 /// An alert with its values.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct AlertView<'a> {
     pub alert: &'a Alert,
     /// `None` for an alert that was stored as sentences.

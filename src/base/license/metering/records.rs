@@ -49,7 +49,6 @@ pub struct Reporter {
 
 /// Records of one product that central has acknowledged together. The product no longer has them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct KeptUsage {
     pub account: AccountId,
     /// Rises within the account.

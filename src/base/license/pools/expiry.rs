@@ -21,7 +21,6 @@ const RECENT_DAYS: u64 = 30;
 
 /// The licenses of a pool whose end no renewal undoes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Withdrawn {
     /// By another license of the subscription, as after an upgrade.
     pub replaced: u64,

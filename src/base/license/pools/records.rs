@@ -42,7 +42,6 @@ pub struct Pool {
 
 /// The part of a shortage that no ended term explains: overage, or licenses that were transferred while in use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Excess {
     pub quantity: u64,
     /// Its grace period begins here. This date never changes.

@@ -14,7 +14,6 @@ const RECENT_DAYS: u64 = 30;
 
 /// The rule that limits a user most.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Allowance {
     /// 0 if the user is denied the license.
     pub limit: u64,

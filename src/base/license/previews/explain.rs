@@ -10,7 +10,6 @@ use crate::terms::License;
 
 /// Who asks for how many licenses. Texts can be empty.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Inquiry {
     pub count: u64,
     pub user: String,
@@ -27,7 +26,6 @@ pub struct Inquiry {
 
 /// The result of an [`Inquiry`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Explanation {
     /// With the text that the product would get. `None`: the request is granted.
     pub denial: Option<(Denial, String)>,

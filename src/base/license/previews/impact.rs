@@ -11,7 +11,6 @@ use std::collections::BTreeSet;
 
 /// A holder or waiter that a change of rules affects.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct AffectedProduct {
     pub instance: InstanceId,
     pub license: LicenseId,
@@ -135,7 +134,6 @@ impl State {
 }
 
 /// What [`Command::ApplyRules`] would do.
-#[non_exhaustive]
 pub struct RulePreview {
     pub after: State,
     /// Waiters first.

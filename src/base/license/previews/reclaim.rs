@@ -14,19 +14,11 @@ const WAITERS_AT_ONCE: usize = 128;
 
 /// Seats that a product has reported as idle, and would release together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct IdleSeat {
     pub instance: InstanceId,
     pub license: LicenseId,
     pub count: u64,
     pub seconds: u64,
-}
-
-impl IdleSeat {
-    #[must_use]
-    pub const fn new(instance: InstanceId, license: LicenseId, count: u64, seconds: u64) -> Self {
-        Self { instance, license, count, seconds }
-    }
 }
 
 impl State {

@@ -5,7 +5,6 @@ use serde::{Deserialize, Serialize};
 
 /// The tables with names in past records, in the order of the sweep.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum PastTable {
     Denials,
     Holds,
@@ -58,7 +57,6 @@ impl PastKey {
 
 /// The last sweep for names that are older than the retention period.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct NameSweep {
     /// The start of the retention period when the sweep began. The next sweep is due when that has moved.
     pub(super) kept_since: Millis,

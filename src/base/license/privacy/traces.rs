@@ -13,7 +13,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// A kind of row that can name a user.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum Trace {
     Denials,
     Holds,
@@ -56,7 +55,6 @@ names!(Trace {
 
 /// The rows that name a user. A kind without rows is left out.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct UserTraces {
     /// For [`crate::Command::EraseUser`].
     pub records: Vec<PastKey>,

@@ -11,7 +11,6 @@ const EXAMPLES: usize = 3;
 
 /// Instances that have the same problem with their addresses.
 #[derive(Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Affected {
     pub count: u64,
     pub hosts: BTreeSet<String>,
@@ -21,7 +20,6 @@ pub struct Affected {
 
 /// The instances that do not know enough of the current hosts.
 #[derive(Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Stranded {
     /// They know only one of several data nodes.
     pub after_failover: Affected,

@@ -21,7 +21,6 @@ pub struct Waiter {
 
 /// The queue positions of a [`Waiter`] that takes each license as soon as it can.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct SeparateWait {
     pub instance: InstanceId,
     /// Sorted by license and count. A license has a further part for each time that its count was raised.
@@ -30,7 +29,6 @@ pub struct SeparateWait {
 
 /// A count that a product waits for, with its position in the queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct WaitPart {
     pub license: LicenseId,
     pub count: u64,
@@ -50,7 +48,6 @@ impl WaitPart {
 
 /// The turn of a [`Waiter`] that gets its seats together. The fields are those of [`WaitPart`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct WaitTurn {
     pub instance: InstanceId,
     pub(crate) turn: u64,
@@ -59,7 +56,6 @@ pub struct WaitTurn {
 
 /// The turn that the queue of a pool has reached. Without a record, it is 0.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct QueueClock {
     pub va: VirtualAccountId,
     pub license: LicenseId,
@@ -68,7 +64,6 @@ pub struct QueueClock {
 
 /// What the waits of a device or job mean for its later requests.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct PastWait {
     pub account: AccountId,
     pub udi: Udi,

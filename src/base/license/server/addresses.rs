@@ -16,7 +16,6 @@ const HTTPS_PORT: u16 = 443;
 
 /// The hosts that responses have named from a certain time on.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct HostPeriod {
     pub since: Millis,
     pub hosts: Vec<String>,
@@ -24,7 +23,6 @@ pub struct HostPeriod {
 
 /// The hosts at which an instance has been seen whose agent learns none.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct UsedHosts {
     pub instance: InstanceId,
     pub hosts: Vec<String>,

@@ -10,7 +10,6 @@ use serde::{Deserialize, Serialize};
 /// What an account lacks of a license, as the vendor learns it. It names nobody.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct Shortfall {
     /// The sum of [`crate::Pool::unmet_by_shortage`].
     pub unmet: u64,
@@ -22,7 +21,6 @@ pub struct Shortfall {
 /// What the server advises its customer to own of a license, as the vendor learns it. It names nobody, and no rule.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct VendorAdvice {
     pub to_buy: u64,
     /// The quantity that the server knew of. The vendor may have sold more since.
@@ -32,7 +30,6 @@ pub struct VendorAdvice {
 
 /// The advice that the next or the outstanding synchronization sends.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct SentAdvice {
     pub license: LicenseId,
     pub advice: VendorAdvice,

@@ -8,7 +8,6 @@ use std::collections::BTreeMap;
 /// What central says about the terms of one series that end at the same time. Callers build [`Term`] itself, so that
 /// cannot get these fields.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct TermEnd {
     pub series: u64,
     pub end: Millis,
@@ -25,11 +24,6 @@ pub struct TermEnd {
 pub type TermEnds = BTreeMap<String, Vec<TermEnd>>;
 
 impl TermEnd {
-    #[must_use]
-    pub const fn new(series: u64, end: Millis, grace_until: Option<Millis>, is_suspended: bool) -> Self {
-        Self { series, end, grace_until, is_suspended, is_replaced: false }
-    }
-
     /// Finds the entry of a term in a sorted list.
     #[must_use]
     pub fn of<'a>(term: &Term, ends: &'a [Self]) -> Option<&'a Self> {

@@ -40,7 +40,6 @@ pub struct Token {
 /// The user and the group that a token has fixed for a product. Its ID certificate has them, because a backup may lack
 /// the instance, the token and the group.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct TokenBinding {
     /// Can be empty.
     pub user: String,
@@ -51,7 +50,6 @@ pub struct TokenBinding {
 
 /// A product that could not register, because its token had expired, was used up or was revoked.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct TokenRejection {
     pub at: Millis,
     /// The product and its address.

@@ -27,7 +27,7 @@ fn titles(kind: MemberKind) -> impl Iterator<Item = &'static str> {
         MemberKind::Host => {
             "dnshostname fqdn hostname hostnames computername devicename host hosts computer machine server name"
         }
-        _ => "subnet subnets cidr network prefix ipaddress ip address",
+        MemberKind::Subnet => "subnet subnets cidr network prefix ipaddress ip address",
     };
     titles.split(' ')
 }

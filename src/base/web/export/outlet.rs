@@ -13,7 +13,6 @@ const PIECE: usize = 64 * 1024;
 
 /// The length of a response, and a hash that changes with its content.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Size {
     pub bytes: u64,
     pub hash: [u8; 32],

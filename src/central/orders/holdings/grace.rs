@@ -141,8 +141,7 @@ impl Limits {
         let limits = [self.final_ends.range(end..).next().copied(), monthly.map(|end| end.plus(MONTHLY_GRACE))];
         let grace_until = limits.into_iter().flatten().min();
         let is_suspended = self.suspended == Some(end);
-        let mut known = TermEnd::new(series, end, grace_until, is_suspended);
-        known.is_replaced = self.replaced.contains(&end);
+        let known = TermEnd { series, end, grace_until, is_suspended, is_replaced: self.replaced.contains(&end) };
         (grace_until.is_some() || is_suspended || known.is_replaced).then_some(known)
     }
 }

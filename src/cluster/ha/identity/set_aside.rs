@@ -34,7 +34,6 @@ pub const UPGRADE: &str = "upgrade";
 /// The kind of set-aside data, which decides how the node treats it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Kind {
     /// Another node has every change of this data, so it may be deleted.
     Redundant,

@@ -178,8 +178,10 @@ pub fn begin_rotation(
         return Ok(begin);
     }
     let link = former.cross_sign(&ca, now, CLUSTER_CA_DAYS, license::MAX_FORMER_CAS as u8)?;
-    let mut options = CommandOptions::default();
-    options.ca_link = Some(CaLink::new(former.cert_der().to_vec(), link));
+    let options = CommandOptions {
+        ca_link: Some(CaLink { former: former.cert_der().to_vec(), link }),
+        ..CommandOptions::default()
+    };
     Ok(state.command_with(begin, options))
 }
 

@@ -154,6 +154,6 @@ fn describe(facts: &Facts, FailedCall { address, failure, .. }: &FailedCall) -> 
         Failure::KeyRejected => (PeerCause::KeyRejected, "it does not accept the key of this node".into()),
         Failure::Rejected(why) => (PeerCause::Rejected, format!("it rejects this node: {why}")),
         Failure::Broken(why) => (PeerCause::ConnectionBroken, format!("the connection to {address} breaks: {why}")),
-        _ => (PeerCause::TimedOut, format!("the connection to {address} timed out")),
+        Failure::TimedOut => (PeerCause::TimedOut, format!("the connection to {address} timed out")),
     }
 }

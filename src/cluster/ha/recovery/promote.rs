@@ -63,7 +63,6 @@ pub async fn announce(local: &LocalMember) {
 }
 
 /// A change of epoch without an operator.
-#[non_exhaustive]
 pub struct Takeover {
     pub change: Change,
     /// Whether it is safe only if no other node has been elected by the time this replica has stopped.

@@ -44,7 +44,7 @@ pub fn describe(local: &LocalMember) -> Option<Pair> {
             (by_mode, String::new(), format!("For automatic failover, give {} a fence command too.", other.name))
         }
         (PairMode::Strict, _) => (NEITHER, String::new(), format!("{CONTINUE} {more}")),
-        _ => (STANDBY, String::new(), more.to_owned()),
+        (PairMode::Continue, _) => (STANDBY, String::new(), more.to_owned()),
     };
     let is_whole = peer.here && facts.votes(this.id) && facts.votes(peer.id);
     // The audit log can be long, and keeps a drill for longer than the events do.

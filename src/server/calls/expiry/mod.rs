@@ -9,7 +9,6 @@ use license::{AccountId, AlertKey, AlertKind, AlertValues, Millis, NewAlert, Pla
 
 /// Something that expires or runs out.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Expiry {
     /// As in `The cluster CA`.
     pub subject: String,

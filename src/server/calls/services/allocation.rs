@@ -98,14 +98,16 @@ impl proto::calls::Allocation for Service {
         if token.is_some_and(|token| token.va != va) {
             return Err(invalid("token_id", "the token is for another virtual account").hint("choose that one"));
         }
-        let mut inquiry = Inquiry::default();
-        inquiry.count = request.count.unwrap_or(1);
-        inquiry.user = request.user.trim().to_owned();
-        inquiry.label = request.label.trim().to_owned();
-        inquiry.host = request.host.trim().to_owned();
-        inquiry.address = request.address.trim().to_owned();
-        inquiry.token = token.map(|token| token.id);
-        inquiry.borrow_days = request.borrow_days;
+        let mut inquiry = Inquiry {
+            count: request.count.unwrap_or(1),
+            user: request.user.trim().to_owned(),
+            label: request.label.trim().to_owned(),
+            host: request.host.trim().to_owned(),
+            address: request.address.trim().to_owned(),
+            token: token.map(|token| token.id),
+            borrow_days: request.borrow_days,
+            ..Inquiry::default()
+        };
         if !request.group.is_empty() {
             inquiry.group = Some(view.group(va, &request.group)?.id);
             if inquiry.user.is_empty() {
@@ -199,7 +201,6 @@ pub(super) fn message(state: &State, rule: &AllocationRule) -> Option<SeatRule> 
         Target::Group(_) => RuleTarget::Group,
         Target::Label(_) => RuleTarget::Label,
         Target::Everyone => RuleTarget::Everyone,
-        _ => RuleTarget::Unspecified,
     };
     Some(SeatRule {
         account: account_name(state, Some(va.account)),

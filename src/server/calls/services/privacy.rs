@@ -19,8 +19,7 @@ impl proto::calls::Privacy for Service {
         let wanted = user.clone();
         let (call, traces) = self.aside(call, move |view| Ok(view.state.user_traces(&wanted)?)).await?;
         if !request.dry_run {
-            let mut options = CommandOptions::default();
-            options.erased_hosts.clone_from(&traces.hosts);
+            let options = CommandOptions { erased_hosts: traces.hosts.clone(), ..CommandOptions::default() };
             // After a failure, a repeated call finds the records that are left.
             for (number, records) in traces.records.chunks(ERASED_PER_COMMAND).enumerate() {
                 let command = state.command_with(command(records.to_vec(), number > 0), options.clone());
@@ -58,7 +57,7 @@ fn rows(trace: Trace, count: u64) -> String {
         Trace::Administrators => {
             ("user, session or credential of an administrator", "users, sessions and credentials of administrators")
         }
-        _ => ("other record", "other records"),
+        Trace::Others => ("other record", "other records"),
     };
     counted(count, one, many)
 }
@@ -80,7 +79,9 @@ fn reason(trace: Trace, count: u64) -> String {
         Trace::Events => "it is part of another name there, or the name of an administrator or a virtual account.",
         Trace::AuditEntries => "the audit log is chained by hashes, and cannot be changed.",
         Trace::Administrators => "delete the user or revoke the credential.",
-        _ => "it is in a name, a contact or a setting, or in the stored response to a request of the last day.",
+        Trace::Others => {
+            "it is in a name, a contact or a setting, or in the stored response to a request of the last day."
+        }
     };
     format!("{}: {why}", rows(trace, count))
 }

@@ -79,8 +79,7 @@ fn permit_somewhere(view: View<'_>, account: &str) -> Result<Permit, AdminError>
 fn export(view: View<'_>, request: &ExportRulesRequest) -> Result<RuleFile, AdminError> {
     let state = view.state;
     let account = view.account(&request.account)?;
-    let mut file = rules::RuleFile::default();
-    file.account = Some(account.name.clone());
+    let mut file = rules::RuleFile { account: Some(account.name.clone()), ..rules::RuleFile::default() };
     if request.virtual_account.is_empty() {
         let limited = state.licenses(account.id).filter(|license| license.overage_limit != OverUse::Allow);
         let limits = limited.map(|license| (license.tag.clone(), license.overage_limit));

@@ -41,13 +41,13 @@ impl proto::calls::Tokens for Service {
                 export_controlled: asked.export_controlled,
                 replaces: Some(asked.replaces).filter(|sn| !sn.is_empty()),
             };
-            let mut options = CommandOptions::default();
-            options.is_for_jobs = asked.ephemeral;
-            options.never_expires = asked.no_expiry;
-            options.user = asked.user;
-            if !asked.group.is_empty() {
-                options.group = Some(view.group(va, &asked.group)?.id);
-            }
+            let options = CommandOptions {
+                is_for_jobs: asked.ephemeral,
+                never_expires: asked.no_expiry,
+                user: asked.user,
+                group: if asked.group.is_empty() { None } else { Some(view.group(va, &asked.group)?.id) },
+                ..CommandOptions::default()
+            };
             Ok((permit, view.state.command_with(command, options)))
         };
         let id = self.change(&call, command).await?;

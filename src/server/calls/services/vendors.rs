@@ -117,8 +117,7 @@ impl Service {
         let name = VendorRoot::provisional_name(&hash);
         let command =
             Command::SetVendor { vendor: None, name, root: String::new(), url: String::new(), adopted: Vec::new() };
-        let mut options = CommandOptions::default();
-        options.root_hash = Some(hash);
+        let options = CommandOptions { root_hash: Some(hash), ..CommandOptions::default() };
         Ok(VendorId(self.step(call, &permit, state.command_with(command, options)).await?))
     }
 

@@ -10,7 +10,6 @@ const NAMED: usize = 3;
 
 /// The figures that stand next to a sentence, and that it therefore leaves out.
 #[derive(Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Beside {
     Nothing,
     /// The quantities to buy and to renew.
@@ -57,9 +56,8 @@ impl Advice<'_> {
     #[must_use]
     pub fn for_vendor(&self) -> VendorAdvice {
         let rules = if self.rule.is_some() { "; the customer's own rules have denied or delayed requests" } else { "" };
-        let mut advice = VendorAdvice::default();
-        advice.to_buy = self.to_order_now();
-        advice.purchased = self.purchased();
+        let mut advice =
+            VendorAdvice { to_buy: self.to_order_now(), purchased: self.purchased(), ..VendorAdvice::default() };
         let evidence = match &self.here[..] {
             [only] if self.is_floating() => format!("products {}", self.days_of_need(only)),
             _ => self.present_need(),

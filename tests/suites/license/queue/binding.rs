@@ -165,7 +165,14 @@ fn only_the_longest_idle_seats_that_a_waiter_needs_are_reclaimed() {
     farm.allocate(ALL, IdleTimeout, &RuleTarget::Everyone, Some(60));
     (0..3).for_each(|n| _ = farm.ask_as(n, 1, "ann"));
     let chosen = |farm: &Farm, seconds: [u64; 3]| {
-        let idle = (0..3).map(|n| IdleSeat::new(farm.products[n], farm.license(0).id, 1, seconds[n])).collect();
+        let idle = (0..3)
+            .map(|n| IdleSeat {
+                instance: farm.products[n],
+                license: farm.license(0).id,
+                count: 1,
+                seconds: seconds[n],
+            })
+            .collect();
         Vec::from_iter(
             farm.server.state.seats_to_reclaim(idle, Millis(farm.server.now)).iter().map(|seat| seat.seconds),
         )
@@ -183,7 +190,14 @@ fn each_denied_user_gets_one_idle_seat_until_the_demand_expires() {
     farm.allocate(ALL, IdleTimeout, &RuleTarget::Everyone, Some(60));
     (0..3).for_each(|n| _ = farm.ask_as(n, 1, "ann"));
     let chosen = |farm: &Farm| {
-        let idle = (0..3).map(|n| IdleSeat::new(farm.products[n], farm.license(0).id, 1, 70 + n as u64)).collect();
+        let idle = (0..3)
+            .map(|n| IdleSeat {
+                instance: farm.products[n],
+                license: farm.license(0).id,
+                count: 1,
+                seconds: 70 + n as u64,
+            })
+            .collect();
         Vec::from_iter(
             farm.server.state.seats_to_reclaim(idle, Millis(farm.server.now)).iter().map(|seat| seat.seconds),
         )

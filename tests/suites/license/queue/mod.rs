@@ -121,8 +121,7 @@ impl Farm {
     }
 
     fn explain(&self, license: usize, describe: impl FnOnce(&mut Inquiry)) -> Explanation {
-        let mut inquiry = Inquiry::default();
-        inquiry.count = 1;
+        let mut inquiry = Inquiry { count: 1, ..Inquiry::default() };
         describe(&mut inquiry);
         self.server.state.explain(self.server.vas[0], self.license(license), &inquiry, Millis(self.server.now)).unwrap()
     }

@@ -127,7 +127,7 @@ impl<'a> Link<'a> {
                         heard.tiebreaker |= vip.is_some() && (responders.accept(hardware) || is_only_for_status);
                     }
                 }
-                _ => {}
+                Frame::Owns { .. } => {}
             }
         }
         // A watch asks the tiebreaker without the peer, so the peer's last answer says nothing about those replies.

@@ -234,7 +234,12 @@ impl Run {
                 reports.push((
                     n,
                     license,
-                    IdleSeat::new(self.farm.products[n], self.farm.license(license).id, product.held[license], seconds),
+                    IdleSeat {
+                        instance: self.farm.products[n],
+                        license: self.farm.license(license).id,
+                        count: product.held[license],
+                        seconds,
+                    },
                 ));
             }
         }
