@@ -54,7 +54,6 @@ async fn page(State(node): State<Arc<Node>>, headers: HeaderMap) -> Response {
         if let Some(member) = node.member() {
             replica::of_member(&mut readings, &member);
         }
-        node.process.metrics.read(&mut readings);
         node.process.metrics.openmetrics(readings)
     });
     match read.await {

@@ -134,7 +134,7 @@ impl Running {
         });
         self.spawn(|m| async move {
             let report = |is_missing| hook.set_missing(is_missing);
-            probe::watch_own_port_with(&m.replica, &m.identity, &m.health, &m.config, own, report).await;
+            probe::watch_own_port(&m.replica, &m.identity, &m.health, &m.config, own, report).await;
         });
 
         self.spawn(|m| async move { ingress::watch(&m.ingress, &m.config.data_dir, &m.identity, &m.replica).await });

@@ -104,7 +104,7 @@ pub async fn provision(node: &Node, request: ProvisionRequest, progress: &Progre
     };
     progress.step(format!("Joining the cluster at {at}..."));
     let key = join_key::prepare(node.data_dir()).map_err(internal)?;
-    let (identity, peer) = join::join_with(&key, &at, &code, joiner).await.map_err(not_let_in)?;
+    let (identity, peer) = join::join(&key, &at, &code, joiner).await.map_err(not_let_in)?;
     if request.replace {
         node.stop_running("this node is being provisioned again").await;
         if let Some(kept) = set_aside(node.data_dir(), node.now(), PROVISIONED_AGAIN).map_err(internal)? {

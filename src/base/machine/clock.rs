@@ -32,13 +32,6 @@ fn test_shift() -> i64 {
     text.and_then(|text| text.trim().parse().ok()).unwrap_or(0)
 }
 
-/// Milliseconds since the machine started. Nobody can set this clock, and it runs on while the machine sleeps.
-#[must_use]
-pub fn since_boot() -> u64 {
-    let time = rustix::time::clock_gettime(rustix::time::ClockId::Boottime);
-    time.tv_sec.unsigned_abs() * 1_000 + time.tv_nsec.unsigned_abs() / 1_000_000
-}
-
 /// Civil times reach the end of 9999-12-31, a usual last day. `jiff::Timestamp` ends a day earlier.
 const EPOCH: jiff::civil::DateTime = jiff::civil::datetime(1970, 1, 1, 0, 0, 0, 0);
 

@@ -8,7 +8,7 @@ mod signals;
 mod urgent;
 mod zones;
 
-pub use clock::{Clock, date, now, parse_date, rfc3339, seconds, since_boot, wall_clock};
+pub use clock::{Clock, date, now, parse_date, rfc3339, seconds, wall_clock};
 pub use host::{Host, Interface, Load, Resources, memory_limit};
 pub use limits::limit;
 pub use program::{Installed, Program, development_warning, release};

@@ -8,7 +8,6 @@ use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::Registry;
-use std::sync::{Mutex, PoisonError};
 
 /// The reasons why a node became active. Each has a series from the start, so that Prometheus
 /// also sees the first increase.
@@ -46,10 +45,7 @@ pub struct Metrics {
     pub(super) durations: Family<PortLabels, Histogram>,
     role_changes: Family<CauseLabels, Counter>,
     address_losses: Family<CauseLabels, Counter>,
-    read: Mutex<Option<Box<Read>>>,
 }
-
-type Read = dyn Fn(&mut Readings) + Send;
 
 impl std::fmt::Debug for Metrics {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
@@ -93,7 +89,6 @@ impl Metrics {
             durations: Family::new_with_constructor(request_buckets),
             role_changes: Family::default(),
             address_losses: Family::default(),
-            read: Mutex::default(),
         };
         let r = &mut metrics.registry;
         r.register("licraft_http_requests", "Answered requests by port and HTTP status", metrics.requests.clone());
@@ -121,18 +116,6 @@ impl Metrics {
     /// Records that this node no longer has the virtual address. `cause` as in [`Self::became_active`].
     pub fn lost_address(&self, cause: &'static str) {
         self.address_losses.get_or_create(&CauseLabels { cause }).inc();
-    }
-
-    /// For programs that embed licraft: sets a function that adds their own readings.
-    pub fn on_scrape(&self, read: impl Fn(&mut Readings) + Send + 'static) {
-        *self.read.lock().unwrap_or_else(PoisonError::into_inner) = Some(Box::new(read));
-    }
-
-    /// Calls the function that [`Self::on_scrape`] has set.
-    pub fn read(&self, readings: &mut Readings) {
-        if let Some(read) = &*self.read.lock().unwrap_or_else(PoisonError::into_inner) {
-            read(readings);
-        }
     }
 
     /// All metrics in the text format of OpenMetrics 1.0.

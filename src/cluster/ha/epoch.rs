@@ -333,11 +333,6 @@ pub fn begin_life(data_dir: &Path, why: &str, skip_ids: u64) -> Result<(), Ident
     write_whole(data_dir, LIFE, &Life { why: why.to_owned(), skip_ids, is_planned: Some(true) })
 }
 
-/// Why a new life must start, if it must.
-pub fn life_to_begin(data_dir: &Path) -> Option<String> {
-    Life::load(data_dir).map(|life| life.why)
-}
-
 /// Starts the new life that [`begin_life`] has recorded. Products receive no answers before `ready` is true.
 pub async fn conclude(data_dir: &Path, replica: &Replica, ready: &AtomicBool) {
     let life = read_whole::<Life>(&data_dir.join(LIFE)).unwrap_or_else(|error| {
@@ -442,7 +437,7 @@ mod tests {
             finish(data).await.unwrap();
             let now = NodeFile::load(data).unwrap();
             assert_eq!((now.epoch_counter, now.epoch_id), (LATER.counter, format!("{:032x}", LATER.id)));
-            assert!(rejoining(data) && life_to_begin(data).is_none());
+            assert!(rejoining(data) && Life::load(data).is_none());
             assert_eq!(splits(data).unwrap(), [SPLIT]);
             assert!(!data.join(STORE).exists() && !data.join("store.made").exists() && !data.join(CHANGE).exists());
             let [kept] = list(data).unwrap().try_into().unwrap();
@@ -467,7 +462,7 @@ mod tests {
         assert!(now.epoch_counter == 5 && now.epoch_id != node().epoch_id && now.epoch_id.len() == 32);
         assert_eq!(Conflict::load(data).unwrap(), None);
         assert!(!rejoining(data), "it would wait for a leader forever");
-        assert_eq!(life_to_begin(data).as_deref(), Some("b was kept"));
+        assert_eq!(Life::load(data).unwrap().why, "b was kept");
         assert_eq!(splits(data).unwrap(), [Split { counter: 5, index: 0, at: None }]);
         assert_eq!(list(data).unwrap(), []);
     }

@@ -51,13 +51,7 @@ pub fn operation_event(state: &license::State, actor: &str, what: &str) -> licen
     values.command(license::Severity::Informational, state)
 }
 
-/// The same as a sentence, which each data format version can store.
-#[must_use]
-pub fn asked_for(actor: &str, what: &str) -> license::Command {
-    operation_event(&license::State::default(), actor, what)
-}
-
-/// A stop, for [`asked_for`].
+/// A stop, for [`operation_event`].
 #[must_use]
 pub fn a_stop_of(node: &str, all: bool) -> String {
     format!("a stop of {}", if all { "all nodes" } else { node })

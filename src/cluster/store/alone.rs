@@ -16,18 +16,11 @@ impl Store {
     /// other process may use the log. The earlier entries stay, and become committed when the node leads.
     ///
     /// Raft does not allow this: if two nodes do it with the same log, their logs differ. The caller must have started
-    /// a new epoch, so that they do not accept each other again. Returns the index of the last entry before.
+    /// a new epoch, so that they do not accept each other again. Returns the index of the last entry before, and the
+    /// time of the last command in the log, applied or not.
     ///
     /// # Errors
     /// When the store cannot be opened or written, or `node_id` is no member.
-    pub async fn make_sole_voter(dir: &Path, options: StoreOptions, node_id: u64) -> io::Result<u64> {
-        Ok(Self::split_off(dir, options, node_id).await?.0)
-    }
-
-    /// As [`Self::make_sole_voter`], and also returns the time of the last command in the log, applied or not.
-    ///
-    /// # Errors
-    /// See [`Self::make_sole_voter`].
     pub async fn split_off(dir: &Path, options: StoreOptions, node_id: u64) -> io::Result<(u64, Millis)> {
         let dir = dir.to_owned();
         let opened = tokio::task::spawn_blocking(move || Self::open(&dir, options)).await?;
@@ -125,7 +118,7 @@ mod tests {
         store_of_voters(dir.path(), &[1, 2, 3]).await;
         // A repetition after a crash has the same result.
         for times in 1..3 {
-            Store::make_sole_voter(dir.path(), StoreOptions::default(), 1).await.unwrap();
+            Store::split_off(dir.path(), StoreOptions::default(), 1).await.unwrap();
             let (mut log, mut machine, handle) = Store::open(dir.path(), StoreOptions::default()).unwrap();
             let mut helper = StorageHelper::<TypeConfig, _, _>::new(&mut log, &mut machine).with_id(1);
             let known = helper.get_membership().await.unwrap();
@@ -144,7 +137,7 @@ mod tests {
     async fn a_node_that_is_not_a_member_is_refused() {
         let dir = tempfile::tempdir().unwrap();
         store_of_voters(dir.path(), &[2, 3]).await;
-        let error = Store::make_sole_voter(dir.path(), StoreOptions::default(), 1).await.unwrap_err();
+        let error = Store::split_off(dir.path(), StoreOptions::default(), 1).await.unwrap_err();
         assert!(error.to_string().contains("not a member"), "{error}");
         let (mut log, _machine, handle) = Store::open(dir.path(), StoreOptions::default()).unwrap();
         assert_eq!(log.get_log_state().await.unwrap().last_log_id.unwrap().index, 0);

@@ -34,7 +34,6 @@ pub use snapshot::{
     MAX_SNAPSHOT_BYTES, SnapshotFile, SnapshotReceiver, check as check_snapshot, read as read_snapshot, state_digest,
     write as write_snapshot,
 };
-pub use telemetry::Histogram;
 pub use types::*;
 
 /// The type of snapshots in openraft.

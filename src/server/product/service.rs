@@ -513,7 +513,7 @@ fn needs_machine(state: &State, id: InstanceId, action: &InstanceAction) -> bool
     account.is_some_and(|account| state.needs_machine(account.id, usage))
 }
 
-/// What [`Command::Numbered`] has no field for.
+/// The options of a [`Command::Numbered`].
 pub(super) fn request_options(
     enforces: bool,
     host: Option<String>,

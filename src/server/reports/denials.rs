@@ -105,7 +105,7 @@ pub fn who(record: &DenialRecord) -> String {
 /// The reason with its rule.
 #[must_use]
 pub fn why(state: &State, record: &DenialRecord) -> String {
-    state.record_text_for(record, web::preferences::role_allows)
+    state.record_text(record, web::preferences::role_allows)
         + &record.rule.as_ref().map(|rule| format!(" Rule: {rule}.")).unwrap_or_default()
 }
 

@@ -132,7 +132,7 @@ fn external_groups() -> Requests {
     let groups = [("staff".to_owned(), Members::new())].into();
     let external = [("staff".to_owned(), [MemberKind::Host].into())].into();
     let mut changes = RuleChanges::new(&server.state, account);
-    changes.replace_except(&server.state, va, &groups, &external, []).unwrap();
+    changes.replace(&server.state, va, &groups, &external, []).unwrap();
     assert_eq!(server.run(Command::ApplyRules { changes: changes.into() }), Outcome::Done);
     let group = server.state.allocation_group_by_name(va, "staff").unwrap();
     assert_eq!(group.external, [MemberKind::Host]);

@@ -31,7 +31,9 @@ pub fn requests() -> Vec<Requests> {
         let count = u64::from(kind.value() != RuleValue::None);
         let denial = ((license, RuleKind::Deny, NamedTarget::User("eve".into())), 0);
         let mut changes = RuleChanges::new(&server.state, account);
-        changes.replace(&server.state, va, &groups, [((scope, kind, target), count), denial]).unwrap();
+        changes
+            .replace(&server.state, va, &groups, &Default::default(), [((scope, kind, target), count), denial])
+            .unwrap();
         server.run(Command::ApplyRules { changes: changes.into() });
         for (user, host) in [("ann@corp.example", "desk"), ("bob", "lab-7"), ("", "desk")] {
             for (usage, borrow_days) in [(("LOW", 4), None), (("HIGH", 2), Some(9)), (("HIGH", 0), None)] {

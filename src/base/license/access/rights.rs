@@ -116,14 +116,7 @@ impl Rights {
         }
     }
 
-    /// Whether the caller may see an alert.
-    #[must_use]
-    pub fn sees_alert(&self, alert: &Alert, state: &State) -> bool {
-        let is_open = state.alert(&alert.key).is_some_and(|open| open.raised == alert.raised);
-        self.sees_view(AlertView { alert, values: if is_open { state.alert_values(&alert.key) } else { None } }, state)
-    }
-
-    /// The same for an alert with its values, which know a virtual account by its ID, whatever its name is now.
+    /// Whether the caller may see an alert. Its values know a virtual account by its ID, whatever its name is now.
     #[must_use]
     pub fn sees_view(&self, view: AlertView<'_>, state: &State) -> bool {
         let sees = |place| self.may(Action::Look, place, state);

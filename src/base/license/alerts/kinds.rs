@@ -120,9 +120,6 @@ kinds! {
 }
 
 impl AlertKind {
-    /// The kinds of release 0.1. The length is part of its type, so later ones are only in [`Self::all`].
-    pub const ALL: [Self; 22] = *Self::EVERY.first_chunk().expect("kinds are never removed");
-
     /// The kinds that follow from a pool.
     pub(crate) const OF_POOLS: [Self; 4] =
         [Self::InsufficientLicenses, Self::LicensesExpiring, Self::LicensesExpired, Self::LicensesSuspended];

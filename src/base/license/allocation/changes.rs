@@ -91,22 +91,12 @@ impl RuleChanges {
         is_changed
     }
 
-    /// Gives a virtual account exactly these groups and rules. A group that only a rule names stays as it is.
+    /// Gives a virtual account exactly these groups and rules. A group that only a rule names stays as it is. Each of
+    /// the `groups` keeps its members of the kinds that `external` has for its name.
     ///
     /// # Errors
     /// If a group or rule is given twice, or a rule names a group that neither is given nor exists.
     pub fn replace(
-        &mut self,
-        state: &State,
-        va: VirtualAccountId,
-        groups: &BTreeMap<String, Members>,
-        rules: impl IntoIterator<Item = (NamedRule, u64)>,
-    ) -> Result<(), String> {
-        self.replace_except(state, va, groups, &BTreeMap::new(), rules)
-    }
-
-    /// As [`Self::replace`], but each of the `groups` keeps its members of the kinds that `external` has for its name.
-    pub fn replace_except(
         &mut self,
         state: &State,
         va: VirtualAccountId,

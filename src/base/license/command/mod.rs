@@ -1,6 +1,6 @@
-//! All commands. They are stored in the log, so their order and their fields are a format that only grows at its end. A
-//! released command cannot get a field either, because callers build it. A later option is therefore a field of
-//! [`CommandOptions`]. The other commands that wrap a command are for data versions 1 to 10 (`frozen/wrappers.rs`).
+//! All commands. They are stored in the log, so their order and their fields are a format that only grows at its end.
+//! [`CommandOptions`] stores options beside a command. The other commands that wrap a command are for data versions 1
+//! to 10 (`frozen/wrappers.rs`).
 
 mod options;
 mod version;

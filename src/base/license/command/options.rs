@@ -1,4 +1,4 @@
-//! What released commands have no field for.
+//! The options that are stored beside a command.
 
 use super::Command;
 use crate::basics::{Digest32, GroupId};

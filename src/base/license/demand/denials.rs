@@ -232,15 +232,10 @@ impl State {
         })
     }
 
-    /// The reason of a record as a sentence, without its rule.
+    /// The reason of a record as a sentence, without its rule. A reader who `may` do an action is not sent to an
+    /// administrator for it.
     #[must_use]
-    pub fn record_text(&self, record: &DenialRecord) -> String {
-        self.record_text_for(record, |_| false)
-    }
-
-    /// The same for a reader who `may` do some actions, and is not sent to an administrator for them.
-    #[must_use]
-    pub fn record_text_for(&self, record: &DenialRecord, may: impl Fn(Action) -> bool) -> String {
+    pub fn record_text(&self, record: &DenialRecord, may: impl Fn(Action) -> bool) -> String {
         let token = record.requester.token;
         match record.reason {
             DenialReason::License(Denial::Queued { place }) => format!("Entered the queue at position {place}."),

@@ -45,8 +45,6 @@ pub struct Requirement {
     pub requests: u64,
     /// The part of `daily` in the last [`Self::DAYS`], by day since the Unix epoch, without zeros.
     pub daily_peaks: BTreeMap<u64, u64>,
-    /// Always `None`. It stays for released callers; see [`Pressure::oversized`].
-    pub outlier: Option<u64>,
     /// The rest is for floating seats.
     pub term: Option<RecordedTerm>,
     pub pressure: Pressure,
@@ -181,7 +179,6 @@ impl State {
             denials: recent().map(|summary| summary.denials).sum(),
             denials_today: self.pool_days.row(&(va, license, today)).map_or(0, |summary| summary.denials),
             requests: recent().map(PoolDay::requests).sum(),
-            outlier: None,
             term,
             pressure: self.pressure(va, license),
             history_start: self.history_start(va, license),

@@ -14,8 +14,7 @@ pub enum AlertPlace {
     Notice(u64),
 }
 
-/// The values of an alert. They are a record of their own, because callers build an [`Alert`], which therefore cannot
-/// get a field.
+/// The values of an alert. They are stored as a record of their own, beside the [`Alert`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StoredAlertValues {
     pub place: AlertPlace,

@@ -74,12 +74,6 @@ impl Pool {
         self.demand_balance().min(0).unsigned_abs()
     }
 
-    /// The part of [`Self::spare`] that no denied product is about to take.
-    #[must_use]
-    pub fn unneeded(&self) -> u64 {
-        self.spare().saturating_sub(self.unmet_by_shortage)
-    }
-
     /// How many can be transferred without causing a shortage.
     #[must_use]
     pub fn spare(&self) -> u64 {

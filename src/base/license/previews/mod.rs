@@ -52,14 +52,10 @@ impl State {
 
     /// What would change for an account if `entitlements` were its purchased licenses, by tag. Unchanged licenses are
     /// not returned. Licenses that are missing in `entitlements` would no longer have any quantity.
+    ///
+    /// It decides at `now`. The state's own time is that of its last command, and a new term can have begun since.
     #[must_use]
-    pub fn entitlement_changes(&self, account: AccountId, entitlements: &[Entitlement]) -> Vec<EntitlementChange> {
-        self.entitlement_changes_at(account, entitlements, self.meta.expiry)
-    }
-
-    /// The same at `now`. The state's own time is that of its last command, and a new term can have begun since.
-    #[must_use]
-    pub fn entitlement_changes_at(
+    pub fn entitlement_changes(
         &self,
         account: AccountId,
         entitlements: &[Entitlement],

@@ -8,7 +8,7 @@ use hyper_util::rt::TokioIo;
 use license::{DATA_VERSION, Millis};
 use pki::ca;
 use pki::ca::Authority;
-use pki::jws::{Algorithm, SigningKey};
+use pki::jws::SigningKey;
 use pki::pairing::PairingCode;
 use pki::seal::Sealer;
 use pki::tls::Identity as TlsIdentity;
@@ -59,12 +59,7 @@ pub fn server_config(identity: &TlsIdentity, ca_cert: &[u8]) -> Result<Arc<rustl
     tls::server_config(&chain, &[ALPN])
 }
 
-/// Serves one new node on an accepted connection.
-pub async fn serve_one(stream: tokio_rustls::server::TlsStream<TcpStream>, admission: Arc<dyn Admission>) {
-    serve(stream, Some(admission), None).await;
-}
-
-/// As [`serve_one`], with the services that this node has.
+/// Serves one new node on an accepted connection, with the services that this node has.
 pub(crate) async fn serve(
     mut stream: tokio_rustls::server::TlsStream<TcpStream>,
     admission: Option<Arc<dyn Admission>>,
@@ -156,19 +151,11 @@ pub struct Joiner {
 }
 
 /// Joins the cluster at `address` (host:port): it proves the code and receives a certificate. Returns the identity,
-/// which the caller must store.
+/// which the caller must store. `key` is from [`crate::identity::join_key`].
 ///
 /// # Errors
 /// When the address does not answer, belongs to another cluster, or refuses the code.
-pub async fn join(address: &str, code: &PairingCode, joiner: Joiner) -> Result<(NodeIdentity, String), PairingError> {
-    join_with(&SigningKey::generate(Algorithm::Es256)?, address, code, joiner).await
-}
-
-/// As [`join`], with a key from [`crate::identity::join_key`].
-///
-/// # Errors
-/// See [`join`].
-pub async fn join_with(
+pub async fn join(
     key: &SigningKey,
     address: &str,
     code: &PairingCode,

@@ -41,9 +41,4 @@ impl Reporter {
         // When the process ends, the receiver is closed, and no change is needed.
         let _ = self.to.send((self.identity.clone(), finding));
     }
-
-    /// [`Self::report`], under its name in release 0.1.
-    pub fn tell(&self, finding: Finding) {
-        self.report(finding);
-    }
 }

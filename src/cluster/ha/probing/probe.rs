@@ -44,18 +44,9 @@ pub(crate) const fn time_to_move(config: &Config) -> Duration {
 /// Checks this node's own port. On the virtual address, while it is held, it checks whether licenses are served.
 /// Otherwise it checks whether `own` answers, so that a standby that could not serve is known before it is needed.
 /// It also tells the other nodes where to probe this one.
+///
+/// After each probe, `report` learns whether the held virtual address has failed to answer.
 pub async fn watch_own_port(
-    replica: &Replica,
-    identity: &NodeIdentity,
-    health: &Health,
-    config: &Config,
-    own: SocketAddr,
-) {
-    watch_own_port_with(replica, identity, health, config, own, |_| {}).await;
-}
-
-/// The same. After each probe, `report` learns whether the held virtual address has failed to answer.
-pub async fn watch_own_port_with(
     replica: &Replica,
     identity: &NodeIdentity,
     health: &Health,

@@ -45,9 +45,6 @@ pub struct LastReport {
     pub resources: Option<Resources>,
 }
 
-/// Its name in release 0.1.
-pub type Answer = LastReport;
-
 /// The data about a member that is only shown and does not affect decisions.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Details {

@@ -155,7 +155,7 @@ impl<'a> Plan<'a> {
         for (va, section) in sections(view, account, &file, &empty)? {
             let rules = rules_of(view, account, va.id, section)?;
             plan.changes
-                .replace_except(state, va.id, &section.groups, &section.external, rules)
+                .replace(state, va.id, &section.groups, &section.external, rules)
                 .map_err(|why| unusable(format!("in {}, {why}", va.name)))?;
             plan.scope.push(va.id);
         }

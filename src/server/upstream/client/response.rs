@@ -58,7 +58,7 @@ impl Upstream {
         self.ledger.state().knows(&checked.command).map_err(|refusal| UpstreamError::Refused(refusal.message))?;
         let changes = match &checked.command {
             Command::ActivateAccount { entitlements, .. } | Command::CompleteSync { entitlements, .. } => {
-                self.ledger.state().entitlement_changes_at(id, entitlements, self.now())
+                self.ledger.state().entitlement_changes(id, entitlements, self.now())
             }
             _ => Vec::new(),
         };

@@ -9,7 +9,9 @@ impl Farm {
         changes.limit_overage(self.license(0), OverUse::Refuse);
         let groups = [(group.to_owned(), Members::from([(MemberKind::User, "ann".into())]))].into();
         let rule = (self.license(0).id, RuleKind::Reserve, NamedTarget::Group(group.to_uppercase()));
-        changes.replace(&self.server.state, self.server.vas[0], &groups, [(rule, reserved)]).unwrap();
+        changes
+            .replace(&self.server.state, self.server.vas[0], &groups, &Default::default(), [(rule, reserved)])
+            .unwrap();
         Command::ApplyRules { changes: changes.into() }
     }
 }

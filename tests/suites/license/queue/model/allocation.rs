@@ -150,7 +150,7 @@ impl Run {
             ((self.farm.license_id(license), real_kind(kind), target), *count)
         });
         let mut changes = RuleChanges::new(&self.farm.server.state, self.farm.server.account);
-        changes.replace(&self.farm.server.state, self.farm.server.vas[0], &groups, rules).unwrap();
+        changes.replace(&self.farm.server.state, self.farm.server.vas[0], &groups, &Default::default(), rules).unwrap();
         changes
     }
 
