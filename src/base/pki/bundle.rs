@@ -1,15 +1,13 @@
 //! Reads certificates and keys as Windows, Java and OpenSSL write them: PEM, DER, PKCS#7 (RFC 2315) and PKCS#12
 //! (RFC 7292). The content decides, not the name of the file or the label of a block.
 
-mod fallback;
 mod key;
 
 use crate::import::{ImportError, Result, name, parse, public_key};
 use crate::tls::Identity;
-use fallback::Contents;
 use input::pem::Block;
-use p12_keystore::Pkcs12Archive;
 use p12_keystore::error::Error as Pkcs12Error;
+use p12_keystore::{Pkcs12Archive, Pkcs12Limits};
 use x509_parser::asn1_rs::{Any, FromBer};
 use x509_parser::certificate::X509Certificate;
 use x509_parser::extensions::ParsedExtension;
@@ -95,9 +93,9 @@ impl Bundle {
                 }
             }
             [(INTEGER, [3], _), (SEQUENCE, ..), ..] => {
-                let contents = pkcs12(der, password).or_else(|error| fallback::open(der, None).map_err(|_| error))?;
-                contents.keys.iter().for_each(|key| self.add_key(key));
-                contents.certificates.iter().try_for_each(|der| self.add_certificate(der))?;
+                let archive = pkcs12(der, password)?;
+                archive.keys.iter().for_each(|bag| self.add_key(bag.key.as_der()));
+                archive.certs.iter().try_for_each(|bag| self.add_certificate(bag.cert.as_der()))?;
             }
             [(INTEGER, ..), ..] | [(SEQUENCE, ..), (OCTETS, ..)] => self.add_key(der),
             _ => return Err(ImportError::Damaged),
@@ -134,27 +132,22 @@ impl Bundle {
     }
 }
 
-fn pkcs12(der: &[u8], password: &str) -> Result<Contents> {
+fn pkcs12(der: &[u8], password: &str) -> Result<Pkcs12Archive> {
     let mut passwords = vec![password, input::typed::trim(password), "", JAVA_PASSWORD];
     passwords.dedup();
-    // Without a checksum, a wrong password can cause any error.
-    let has_checksum = inside(&elements(der)?, SEQUENCE)?.len() > 2;
+    // The library limits the rounds, but with scrypt, a file could take 1 GiB of memory.
+    let limits = Pkcs12Limits::default().allow_scrypt(false);
+    let mut errors = Vec::new();
     for password in passwords {
-        match Pkcs12Archive::from_pkcs12(der, password) {
-            Ok(archive) => {
-                let keys = archive.keys.iter().map(|bag| Zeroizing::new(bag.key.as_der().to_vec())).collect();
-                let certificates = archive.certs.iter().map(|bag| bag.cert.as_der().to_vec()).collect();
-                return Ok(Contents { keys, certificates });
-            }
-            Err(Pkcs12Error::MacError(_)) => {}
-            Err(_) => match fallback::open(der, Some(password)) {
-                Err(ImportError::Password) => {}
-                Err(_) if !has_checksum => {}
-                result => return result,
-            },
+        match Pkcs12Archive::from_pkcs12_with_limits(der, password, &limits) {
+            Ok(archive) => return Ok(archive),
+            Err(error) => errors.push(error),
         }
     }
-    Err(ImportError::Password)
+    // In a file without a MAC, a wrong password shows as a bad padding, and now and then as any other error.
+    let is_wrong_password = errors.iter().all(|error| matches!(error, Pkcs12Error::MacError(_)))
+        || errors.iter().any(|error| matches!(error, Pkcs12Error::UnpadError | Pkcs12Error::Pkcs5Error(_)));
+    Err(if is_wrong_password { ImportError::Password } else { ImportError::Pkcs12 })
 }
 
 /// Every certificate of a file, once, in its order. Keys in it are not read.

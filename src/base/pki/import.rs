@@ -48,7 +48,10 @@ pub enum ImportError {
          `openssl pkcs12 -nokeys -in FILE`"
     )]
     Locked,
-    #[error("this PKCS#12 file has a rare encryption or encoding; convert it with `openssl pkcs12 -legacy -in FILE`")]
+    #[error(
+        "this PKCS#12 file has the encoding of Firefox (BER), a rare encryption or too many iterations; convert it with \
+         `openssl pkcs12 -legacy -noenc -in FILE -out new.pem`, and use new.pem"
+    )]
     Pkcs12,
     #[error("the file contains no certificate; use the file from your CA, not the key file")]
     NoCertificate,
@@ -58,7 +61,10 @@ pub enum ImportError {
     NoKey,
     #[error("there are {0} private keys; keep only the one of the server's certificate")]
     ManyKeys(usize),
-    #[error("the private key has a rare encryption; decrypt it with `openssl pkey -in FILE`")]
+    #[error(
+        "the private key has an old or rare encryption, or too many iterations; decrypt it with \
+         `openssl pkey -provider default -provider legacy -in FILE -out new.key`, and use new.key as the key file"
+    )]
     Cipher,
     #[error("the private key is encrypted, and its password is missing or wrong")]
     EncryptedKey,
@@ -90,12 +96,6 @@ pub enum ImportError {
          usage \"digital signature\""
     )]
     Purpose(String),
-    /// No longer returned, because the import sorts the chain.
-    #[error("the private key is that of certificate {place}, {name}; put the server's certificate first")]
-    LeafNotFirst { place: usize, name: String },
-    /// No longer returned, because the import sorts the chain.
-    #[error("certificate {place}, {issuer}, has not issued the one before it, {name}")]
-    Order { place: usize, name: String, issuer: String },
 }
 
 impl ImportError {

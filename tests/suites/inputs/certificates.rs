@@ -1,7 +1,7 @@
 //! Certificates and keys as OpenSSL and keytool write them.
 
 use pki::bundle;
-use pki::import::{Brought, brought};
+use pki::import::{Brought, ImportError, brought};
 use std::process::Command;
 
 /// A folder with `root`, `issuing` and `leaf`, each as `.pem` and `.key`. None has an extended key usage.
@@ -52,6 +52,13 @@ impl Files {
         brought(&bytes, key_bytes.as_deref(), password, &["lm.example".to_owned()], now)
             .map_err(|error| format!("{file}; {key}: {error}"))
     }
+
+    /// Saves `file` as `FILE`, and runs the command that `error` names, with these options added.
+    fn convert(&self, file: &[u8], error: &str, options: &str) {
+        std::fs::write(self.0.path().join("FILE"), file).unwrap();
+        let command = error.split('`').nth(1).unwrap_or_else(|| panic!("no command in: {error}"));
+        self.sh(&format!("rm -f new.*; {command} {options}"));
+    }
 }
 
 #[test]
@@ -96,9 +103,7 @@ fn encrypted_keys_open_with_their_password() {
         "pkcs8 -topk8 -outform DER",
         "pkcs8 -topk8 -v2 des3 -v2prf hmacWithSHA1",
         "pkcs8 -topk8 -v2 aes128 -v2prf hmacWithSHA512",
-        "ec -des3",
-        "ec -aes192",
-        "ec -aes256",
+        "pkcs8 -topk8 -v2 aes192",
     ] {
         let key = format!("openssl {form} -in leaf.key -passout pass:secret");
         files.import("cat all.pem", &key, "secret").unwrap();
@@ -109,6 +114,50 @@ fn encrypted_keys_open_with_their_password() {
     let own = files.import(&usual, "cat own.key", "secret").unwrap();
     let identity = pki::tls::Identity { chain: own.chain, key_pkcs8: own.key_pkcs8 };
     pki::tls::server_config(&identity, &[b"h2"]).unwrap();
+}
+
+#[test]
+fn a_key_with_an_old_or_rare_encryption_gets_the_command_that_decrypts_it() {
+    let files = Files::new();
+    for form in [
+        "ec -des3",
+        "ec -aes256",
+        "pkcs8 -topk8 -v1 PBE-SHA1-3DES",
+        "pkcs8 -topk8 -v1 PBE-MD5-DES -provider default -provider legacy",
+        "pkcs8 -topk8 -scrypt -outform DER",
+    ] {
+        let key = files.sh(&format!("openssl {form} -in leaf.key -passout pass:secret"));
+        let error = bundle::private_key(&key, "secret").unwrap_err();
+        files.convert(&key, &error.to_string(), "-passin pass:secret");
+        assert_eq!(files.import("cat all.pem", "cat new.key", "").unwrap().chain, files.chain(), "{form}");
+    }
+    // The file of the certificates can keep the old key.
+    let both = files.sh("cat all.pem; openssl ec -aes256 -in leaf.key -passout pass:secret");
+    let error = bundle::identity(&both, None, "secret").err().unwrap();
+    files.convert(&both, &error.to_string(), "-passin pass:secret");
+    assert_eq!(files.import("cat FILE", "cat new.key", "").unwrap().chain, files.chain());
+}
+
+#[test]
+fn too_many_iterations_are_refused_before_the_password_is_tried() {
+    /// 70,000 as an ASN.1 integer.
+    const WRITTEN: [u8; 5] = [0x02, 3, 0x01, 0x11, 0x70];
+    /// 8,388,607.
+    const TOO_MANY: [u8; 5] = [0x02, 3, 0x7f, 0xff, 0xff];
+    let files = Files::new();
+    for (script, error) in [
+        (PKCS12.to_owned(), ImportError::Pkcs12),
+        (format!("{PKCS12} -nomac"), ImportError::Pkcs12),
+        (format!("{PKCS12} -nomac -legacy"), ImportError::Pkcs12),
+        ("openssl pkcs8 -topk8 -in leaf.key -outform DER".to_owned(), ImportError::Cipher),
+    ] {
+        let mut file = files.sh(&format!("{script} -iter 70000 -passout pass:secret"));
+        while let Some(at) = file.array_windows().position(|bytes| *bytes == WRITTEN) {
+            file[at..at + TOO_MANY.len()].copy_from_slice(&TOO_MANY);
+        }
+        // With another count, the password no longer fits. A reader that did the work would say that.
+        assert_eq!(bundle::private_key(&file, "secret").unwrap_err(), error, "{script}");
+    }
 }
 
 #[test]
@@ -125,7 +174,6 @@ fn what_cannot_be_used_gets_its_cause() {
         ("sed 3d all.pem", "", "damaged or cut short"),
         ("cat all.pem", "tar c leaf.key", "in the key file: this is not a text file"),
         ("cat all.pem", "openssl genrsa 1024", "use RSA of 2048 bits or more"),
-        ("cat all.pem", "openssl pkcs8 -topk8 -scrypt -in leaf.key -passout pass:x", "a rare encryption"),
         ("openssl req -x509 -key leaf.key -subj /CN=lm.example", "cat leaf.key", "subject alternative names"),
         (old.as_str(), "cat leaf.key", "a signature has SHA-1"),
     ] {
@@ -168,17 +216,19 @@ fn pkcs12_without_any_password_is_read() {
 }
 
 #[test]
-fn pkcs12_with_indefinite_lengths_is_read() {
+fn pkcs12_with_indefinite_lengths_gets_the_command_that_converts_it() {
     let files = Files::new();
+    let convert = |ber: &[u8]| {
+        let error = bundle::private_key(ber, "grün").unwrap_err();
+        files.convert(ber, &error.to_string(), "-passin pass:grün");
+        bundle::identity(files.text("new.pem").as_bytes(), None, "").unwrap().chain
+    };
     for options in ["", "-legacy", "-nomac"] {
         let der = files.sh(&format!("{PKCS12} -passout pass:grün {options}"));
-        let ber = [&[0x30, 0x80], &der[4..], &[0, 0]].concat();
-        assert_eq!(bundle::identity(&ber, None, "grün").unwrap().chain, files.chain(), "{options}");
-        let error = bundle::private_key(&ber, "blau").unwrap_err().to_string();
-        assert!(error.contains("with this password"), "{options}: {error}");
+        assert_eq!(convert(&[&[0x30, 0x80], &der[4..], &[0, 0]].concat()), files.chain(), "{options}");
     }
     // NSS's `pk12util` exported this throwaway key. It also splits strings into pieces.
-    assert_eq!(bundle::identity(include_bytes!("nss.p12"), None, "grün").unwrap().chain.len(), 1);
+    assert_eq!(convert(include_bytes!("nss.p12")).len(), 1);
 }
 
 #[test]
