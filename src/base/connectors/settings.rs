@@ -133,7 +133,7 @@ pub fn check_together(settings: &Settings) -> Result<(), AdminError> {
     Ok(())
 }
 
-/// Certificates and keys in PEM have a BEGIN line, and in bare base64 they have no dot.
+/// Certificates and keys in PEM have a BEGIN line.
 fn is_file_name(text: &str) -> bool {
     let is_short_line = text.len() <= license::MAX_TEXT && !text.contains('\n');
     is_short_line && !text.contains("--BEGIN") && (text.contains('.') || text.starts_with(['/', '~']))

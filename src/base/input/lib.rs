@@ -31,6 +31,6 @@ pub enum Unusable {
     Encoding(usize),
     #[error("it has {0} lines of text, and a secret is one line; remove the others")]
     Lines(usize),
-    #[error("certificate or key number {number} {fault}; copy it again, from its BEGIN line to its END line")]
-    Pem { number: usize, fault: &'static str },
+    #[error("a certificate or a key in it {0}; copy it again, from its BEGIN line to its END line")]
+    Pem(&'static str),
 }

@@ -1,27 +1,38 @@
-//! Finds the certificates and keys in a file: PEM (RFC 7468) in any layout, bare base64, or DER. A strict reader skips
-//! what it does not recognize as a block; this one reads it or refuses the file.
+//! Opens a file of certificates and keys, in PEM (RFC 7468) or DER.
+//!
+//! The crate `pem` parses it. `rustls-pki-types` would skip each label that it does not know, such as `PKCS7` and
+//! `ENCRYPTED PRIVATE KEY`.
 
 use crate::{Unusable, text, typed};
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
+use ::pem::{Pem, PemError};
 use zeroize::Zeroizing;
 
 /// The bundle with all public authorities has about 220 KiB.
 pub const MAX_FILE: usize = 512 * 1024;
 
-const BEGIN: &str = "--BEGIN";
-const END: &str = "--END";
-
 pub struct Block {
-    /// As in `CERTIFICATE`. Empty if the file has no BEGIN line.
+    /// As in `CERTIFICATE`. Empty for DER.
     pub label: String,
-    /// The header `DEK-Info` of a key with the older encryption (RFC 1421).
-    pub cipher: Option<String>,
+    /// Whether it is a key with the older encryption of OpenSSL (RFC 1421).
+    pub has_dek_info: bool,
     pub der: Zeroizing<Vec<u8>>,
 }
 
+impl Block {
+    #[must_use]
+    pub fn from_der(der: &[u8]) -> Self {
+        Self { label: String::new(), has_dek_info: false, der: Zeroizing::new(der.to_vec()) }
+    }
+
+    fn from_pem(pem: Pem) -> Self {
+        let label = pem.tag().to_owned();
+        let has_dek_info = pem.headers().get("DEK-Info").is_some();
+        Self { label, has_dek_info, der: Zeroizing::new(pem.into_contents()) }
+    }
+}
+
 /// Whether it starts as an ASN.1 sequence does, and as no text does.
-pub(crate) fn is_der(bytes: &[u8]) -> bool {
+fn is_der(bytes: &[u8]) -> bool {
     matches!(bytes, [0x30, 0x80..=0x84, ..] | [0x30, _, 0x02, 0x01, ..])
 }
 
@@ -32,11 +43,11 @@ pub(crate) fn is_der(bytes: &[u8]) -> bool {
 pub fn or_text(bytes: &[u8]) -> Result<String, Unusable> {
     if is_der(bytes) {
         // Windows has this label for PKCS#7 too, so readers go by the content.
-        return Ok(format!("-----BEGIN CERTIFICATE-----\n{}\n-----END CERTIFICATE-----", STANDARD.encode(bytes)));
+        return Ok(text::clean(&Pem::new("CERTIFICATE", bytes).to_string()));
     }
     match text::lossy(bytes)? {
         // The encoding of the remarks around the blocks does not matter.
-        pem if pem.contains(BEGIN) => Ok(text::clean(&pem)),
+        pem if pem.contains("-----BEGIN") => Ok(text::clean(&pem)),
         _ => text::decode(bytes),
     }
 }
@@ -47,48 +58,25 @@ pub fn or_text(bytes: &[u8]) -> Result<String, Unusable> {
 /// When it is another kind of file, or a block is damaged.
 pub fn blocks(bytes: &[u8]) -> Result<Vec<Block>, Unusable> {
     if is_der(bytes) {
-        return Ok(vec![Block { label: String::new(), cipher: None, der: Zeroizing::new(bytes.to_vec()) }]);
-    }
-    let mut text = Zeroizing::new(text::lossy(bytes)?.replace(typed::is_dash, "--"));
-    // JSON and environment variables have their line ends like this.
-    for escape in ["\\r", "\\n"] {
-        text = Zeroizing::new(text.replace(escape, "\n"));
+        return Ok(vec![Block::from_der(bytes)]);
     }
     // As UTF-16, the bytes of a UTF-8 file that was appended look like Chinese remarks.
-    if bytes.starts_with(b"\xff\xfe") && bytes.windows(BEGIN.len()).any(|part| part == BEGIN.as_bytes()) {
+    if bytes.starts_with(b"\xff\xfe") && bytes.array_windows().any(|part| part == b"--BEGIN") {
         return Err(Unusable::Kind { kind: "a mix of UTF-16 and UTF-8", advice: "save each part as UTF-8" });
     }
-    let (mut blocks, mut rest) = (Vec::new(), text.as_str());
-    loop {
-        let number = blocks.len() + 1;
-        let damaged = |fault| Unusable::Pem { number, fault };
-        let Some((part, after)) = rest.split_once(END) else {
-            if rest.contains(BEGIN) {
-                return Err(damaged("has no END line"));
-            }
-            blocks.extend(block("", rest).filter(|bare| is_der(&bare.der)));
-            return Ok(blocks);
-        };
-        let (_, part) = part.split_once(BEGIN).ok_or_else(|| damaged("has no BEGIN line"))?;
-        if part.contains(BEGIN) {
-            return Err(damaged("has no END line"));
-        }
-        let found = part.split_once('-').and_then(|(label, body)| block(label, body.trim_matches('-')));
-        blocks.push(found.ok_or_else(|| damaged("has wrong or missing characters"))?);
-        rest = after;
+    let text = Zeroizing::new(text::lossy(bytes)?.into_owned());
+    // The library's messages can quote a line of a key.
+    let blocks = ::pem::parse_many(text.as_bytes()).map_err(|error| match error {
+        PemError::InvalidHeader(_) => Unusable::Pem("contains an empty line"),
+        _ => Unusable::Pem("has wrong or missing characters"),
+    })?;
+    // The library takes a block without its first or last line for a remark, and a CA would be lost without a word.
+    let count = |word| {
+        let is_after_dashes = |at: usize| text[..at].ends_with("--") || text[..at].ends_with(typed::is_dash);
+        text.match_indices(word).filter(|(at, _)| is_after_dashes(*at)).count()
+    };
+    if count("BEGIN") != blocks.len() || count("END") != blocks.len() {
+        return Err(Unusable::Pem("has a missing or changed BEGIN or END line"));
     }
-}
-
-fn block(label: &str, body: &str) -> Option<Block> {
-    let mut words = body.split(|c| c == '>' || typed::is_blank(c)).filter(|word| !word.is_empty());
-    let (mut cipher, mut digits) = (None, Zeroizing::new(String::with_capacity(body.len())));
-    while let Some(word) = words.next() {
-        match word {
-            "Proc-Type:" | "4,ENCRYPTED" => {}
-            "DEK-Info:" => cipher = words.next().map(str::to_owned),
-            _ => digits.push_str(word),
-        }
-    }
-    let der = Zeroizing::new(STANDARD.decode(digits.as_bytes()).ok()?);
-    Some(Block { label: label.split_whitespace().collect::<Vec<_>>().join(" "), cipher, der })
+    Ok(blocks.into_iter().map(Block::from_pem).collect())
 }

@@ -34,17 +34,20 @@ fn only_what_is_around_the_lines_is_removed() {
 #[test]
 fn a_damaged_block_is_never_skipped() {
     let one = "-----BEGIN CERTIFICATE-----\nMIIA\nAA==\n-----END CERTIFICATE-----\n";
-    for layout in [one.replace('\n', ""), one.replace('\n', "\\n"), one.replace("-----", "\u{2014}\u{2013}")] {
-        let blocks = pem::blocks(format!("\u{feff}{layout}\u{feff}{layout}").as_bytes()).unwrap();
+    for layout in [one.replace('\n', ""), one.replace('\n', "\r\n"), one.replace('\n', "\n    ")] {
+        let blocks = pem::blocks(format!("\u{feff}CN=FRONT-END CA\n{layout}\u{feff}{layout}").as_bytes()).unwrap();
         assert_eq!(blocks.len(), 2, "{layout}");
         assert!(blocks.iter().all(|block| block.label == "CERTIFICATE" && *block.der == [0x30, 0x82, 0, 0]));
     }
-    assert_eq!(pem::blocks(b"MIIA\r\nAA==").unwrap().len(), 1);
-    for (lost, says) in [("BEGIN", "no BEGIN line"), ("END", "no END line"), ("M", "wrong or missing characters")] {
+    for (old, new) in [("BEGIN", ""), ("END", ""), ("M", ""), ("-----", "\u{2014}\u{2013}"), ("\n", "\n\n")] {
         for last in ["", one] {
-            let error = pem::blocks(format!("{one}{}{last}", one.replace(lost, "")).as_bytes()).err().unwrap();
-            assert!(error.to_string().contains(&format!("number 2 has {says}")), "{error}");
+            let error = pem::blocks(format!("{one}{}{last}", one.replace(old, new)).as_bytes()).err();
+            assert_matches!(error, Some(Unusable::Pem(_)), "{old:?} became {new:?}");
         }
+    }
+    let utf16: Vec<u8> = format!("\u{feff}{one}").encode_utf16().flat_map(u16::to_le_bytes).collect();
+    for parts in [[&utf16, one.as_bytes()], [one.as_bytes(), &utf16]] {
+        assert!(pem::blocks(&parts.concat()).is_err());
     }
 }
 

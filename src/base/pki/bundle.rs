@@ -58,7 +58,10 @@ struct Bundle {
 
 impl Bundle {
     fn read(file: &[u8], password: &str) -> Result<Self> {
-        let blocks = input::pem::blocks(file).map_err(|error| ImportError::Unreadable(error.to_string()))?;
+        let blocks = input::pem::blocks(file).map_err(|error| match error {
+            input::Unusable::NotText => ImportError::OtherBinary,
+            error => ImportError::Unreadable(error.to_string()),
+        })?;
         if blocks.is_empty() {
             return Err(ImportError::OtherText);
         }
@@ -112,7 +115,7 @@ impl Bundle {
     }
 
     fn add_key(&mut self, der: &[u8]) {
-        self.keys.push(Block { label: String::new(), cipher: None, der: Zeroizing::new(der.to_vec()) });
+        self.keys.push(Block::from_der(der));
     }
 
     fn certificates(&self) -> Result<Vec<Vec<u8>>> {

@@ -35,8 +35,16 @@ impl std::fmt::Debug for Brought {
 pub enum ImportError {
     #[error("{0}")]
     Unreadable(String),
-    #[error("this text contains no certificate and no key; use a file in PEM, DER, PKCS#7 or PKCS#12")]
+    #[error(
+        "this text contains no certificate and no key; use a file in PEM, DER, PKCS#7 or PKCS#12, and decode Base64 \
+         that has no BEGIN line with `base64 -di FILE > new.der`"
+    )]
     OtherText,
+    #[error(
+        "this is not a text file, and not DER, PKCS#7 or PKCS#12; save PEM as plain text in UTF-8, and convert a Java \
+         KeyStore with `keytool -importkeystore -srckeystore FILE -destkeystore new.p12`"
+    )]
+    OtherBinary,
     #[error("a certificate or a key in the file is damaged or cut short; export or copy it again")]
     Damaged,
     #[error("in the key file: {0}")]

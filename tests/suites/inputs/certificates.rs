@@ -73,7 +73,6 @@ fn every_form_of_a_chain_is_read_and_sorted() {
         each("-addtrust serverAuth"),
         PKCS7.to_owned(),
         format!("{PKCS7} -outform DER"),
-        format!("{PKCS7} -outform DER | base64"),
         // The label that the certificate services of Windows write.
         format!("{PKCS7} | sed s/PKCS7/CERTIFICATE/"),
         format!("{PKCS12} -passout pass:"),
@@ -93,6 +92,27 @@ fn every_form_of_a_chain_is_read_and_sorted() {
     }
     let more = format!("{NEW} -noenc -keyout other.key -subj /CN=Other; cat all.pem leaf.key");
     assert_eq!(files.import(&more, "", "").unwrap().left_out, ["Other"]);
+}
+
+#[test]
+fn base64_without_a_begin_line_gets_the_command_that_decodes_it() {
+    let files = Files::new();
+    for encode in ["base64 -w0", r"base64 | sed 's/$/\r/'"] {
+        let file = files.sh(&format!("{PKCS12} -passout pass: | {encode}"));
+        files.convert(&file, &bundle::certificates(&file).unwrap_err().to_string(), "");
+        assert_eq!(files.import("cat new.der", "", "").unwrap().chain, files.chain(), "{encode}");
+    }
+}
+
+/// Agents store this text as they got it.
+#[test]
+fn the_ca_of_an_agent_is_read_in_any_layout() {
+    let files = Files::new();
+    for line_end in ["", "\\n", "\\r\\n", "\n\n", "\n> "] {
+        let text = files.text("root.pem").replace('\n', line_end);
+        let found = pki::ca::certificates_from_pem(text.as_bytes()).unwrap();
+        assert_eq!(found, files.chain()[2..], "{line_end:?}");
+    }
 }
 
 #[test]
@@ -170,7 +190,8 @@ fn what_cannot_be_used_gets_its_cause() {
     for (file, key, cause) in [
         ("openssl req -new -key leaf.key -subj /CN=x", "cat leaf.key", "a request for a certificate"),
         ("gzip < all.pem", "", "this is not a text file"),
-        ("head -n -3 all.pem", "", "number 3 has no END line"),
+        ("head -n -3 all.pem", "", "has a missing or changed BEGIN or END line"),
+        ("sed G all.pem", "", "contains an empty line"),
         ("sed 3d all.pem", "", "damaged or cut short"),
         ("cat all.pem", "tar c leaf.key", "in the key file: this is not a text file"),
         ("cat all.pem", "openssl genrsa 1024", "use RSA of 2048 bits or more"),
@@ -194,7 +215,10 @@ fn the_stores_of_java_are_read_or_named() {
         )
     };
     files.import(&store("PKCS12"), "", "secret").unwrap();
-    assert!(files.import(&store("JKS"), "", "secret").unwrap_err().contains("this is not a text file"));
+    let jks = files.sh(&store("JKS"));
+    let error = bundle::private_key(&jks, "secret").unwrap_err();
+    files.convert(&jks, &error.to_string(), "-srcstorepass secret -deststorepass secret");
+    files.import("cat new.p12", "", "secret").unwrap();
     let trusted = files.sh("keytool -importcert -noprompt -file root.pem -keystore t -storepass changeit >&2; cat t");
     assert_eq!(bundle::certificates(&trusted).unwrap(), files.chain()[2..]);
 }

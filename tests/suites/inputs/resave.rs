@@ -91,7 +91,7 @@ fn any_resaved_input_gives_the_clean_result_or_the_cause() {
 
         blocks.swap(0, editor.0.random_range(..4_usize));
         let pem = blocks.join(editor.pick(&["", "Bag Attributes\n", "\n"]));
-        let pem = pem.replace('\n', editor.pick(&["\n", "", " ", "\\n", "\n\n", "\n    "]));
+        let pem = pem.replace('\n', editor.pick(&["\n", "", " ", "\n    "]));
         editor.check(&pem, &chain, |file| bundle::identity(file, None, "").map(|identity| identity.chain));
 
         let old = ["SERVER a\nFEATURE b 5", editor.pick(&["", "\n"])].concat();

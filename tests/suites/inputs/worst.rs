@@ -113,7 +113,7 @@ fn documents_certificates_and_configuration_files_are_rejected_within_the_cap() 
         let file = filled(start, part, documents::MAX_DOCUMENT_BYTES);
         assert!(capped(&file, |text| Unverified::parse(text.as_bytes())).is_err());
     }
-    for part in ["--BEGIN A-QQ==--END", "--BEGIN", "\\n"] {
+    for part in ["-----BEGIN A-----QQ==-----END A-----", "-----BEGIN ", "\n"] {
         let file = filled("", part, input::pem::MAX_FILE);
         assert!(capped(&file, |text| pki::bundle::root(text.as_bytes())).is_err());
     }

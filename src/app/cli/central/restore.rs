@@ -84,7 +84,7 @@ fn read(args: &Args) -> Result<Source, CliError> {
     }
     let is_pem = match input::pem::blocks(&start) {
         Ok(blocks) => !blocks.is_empty(),
-        Err(error) => matches!(error, input::Unusable::Pem { .. }),
+        Err(error) => matches!(error, input::Unusable::Pem(_)),
     };
     if is_pem {
         return Ok(Source::RootKey(read_root_key(&start, args)?.into()));

@@ -20,7 +20,7 @@ const CURVES: [&EcdsaSigningAlgorithm; 3] =
 const MAX_ROUNDS: u32 = 1_000_000;
 
 pub(super) fn open(block: &Block, password: &str) -> Result<Key> {
-    if block.cipher.is_some() {
+    if block.has_dek_info {
         return Err(ImportError::Cipher);
     }
     match parts(&block.der)[..] {
