@@ -1,4 +1,7 @@
 //! The PROXY protocol of HAProxy, versions 1 and 2: a load balancer names its client before the client's first byte.
+//!
+//! The crate `ppp` only parses a whole header in memory. Most of this module takes the header, and no further byte,
+//! from the socket.
 
 use super::places::Limit;
 use std::io;

@@ -1,5 +1,8 @@
 //! Standard error as a stream to systemd's journal, which stamps each line itself and reads its priority from a
 //! prefix such as `<4>` (sd-daemon(3)).
+//!
+//! `tracing-journald` does not fit: it blocks the logging thread while the journal is busy, and keeps an event's fields
+//! out of the message, where `journalctl` shows and searches them.
 
 use crate::stderr::LogWriter;
 use std::fs::File;
