@@ -31,7 +31,7 @@ impl<'a> Backlog<'a> {
     pub fn new(system: &'a mut System, quick: bool) -> Result<Self> {
         let jobs = Jobs::new(system, &[SHORT, LAST], LEASE)?;
         for (tag, _) in [SHORT, LAST] {
-            system.run(&["seat", "cap", tag, CAPPED_USER, "1"])?;
+            system.run(&["rules", "cap", tag, CAPPED_USER, "1"])?;
         }
         Ok(Self { system, jobs, quick })
     }

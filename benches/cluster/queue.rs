@@ -28,7 +28,7 @@ impl Jobs {
         net::raise_file_limit();
         for (tag, quantity) in pools {
             let what =
-                format!("entitle --license {tag} --name {tag} --quantity {quantity} --over-use refuse --lease {lease}");
+                format!("entitle --license {tag} --name {tag} --quantity {quantity} --overage refuse --lease {lease}");
             let to = ["--smart-account", "Example Corp", "--virtual-account", "Headquarters"];
             system.central(&what.split(' ').chain(to).collect::<Vec<_>>())?;
         }

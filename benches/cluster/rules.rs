@@ -17,8 +17,7 @@ const SEATS: usize = PRODUCTS + RESERVING_USERS;
 
 fn with_seats() -> Result<System> {
     let mut system = System::build()?;
-    let sale =
-        format!("entitle --license SOLVER --name Solver --quantity {} --over-use refuse --lease 3600", 2 * SEATS);
+    let sale = format!("entitle --license SOLVER --name Solver --quantity {} --overage refuse --lease 3600", 2 * SEATS);
     let customer = ["--smart-account", "Example Corp", "--virtual-account", "Headquarters"];
     system.central(&Vec::from_iter(sale.split(' ').chain(customer)))?;
     system.start_central()?;
@@ -95,7 +94,7 @@ fn set_rules(system: &System) -> Result<()> {
     rules.extend((125..375).map(|team| format!("cap SOLVER --group team{team} {per_team}")));
     rules.extend((250..TEAMS).map(|team| format!("allow SOLVER --group team{team}")));
     rules.extend((PRODUCTS..).take(1_000 - rules.len()).map(|n| format!("deny SOLVER user{n}")));
-    rules.iter().try_for_each(|rule| run(system, &format!("seat {rule}")).map(drop))
+    rules.iter().try_for_each(|rule| run(system, &format!("rules {rule}")).map(drop))
 }
 
 /// Microseconds for each authorization. A run that only registers is subtracted.

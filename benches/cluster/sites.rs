@@ -124,9 +124,8 @@ fn entitle(system: &System, accounts: usize) -> Result<()> {
 }
 
 fn registration_code(system: &System, site: &str) -> Result<String> {
-    let upstream = ["--smart-account", SMART_ACCOUNT, "--virtual-account", site];
-    let made = system.central(&[&["registration", "create"][..], &upstream].concat())?;
-    Ok(made["code"].as_str().context("registration create prints no code")?.to_owned())
+    let made = system.central(&["invite", SMART_ACCOUNT, "--virtual-account", site])?;
+    Ok(made["code"].as_str().context("invite prints no code")?.to_owned())
 }
 
 pub fn prefix(site: usize, run: usize) -> String {

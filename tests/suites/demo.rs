@@ -87,7 +87,7 @@ fn the_demo_has_90_days_of_history_that_end_with_the_numbers_of_the_guides() {
 
     let central =
         |args: &[&str]| serde_json::from_str::<Value>(&lab.central(&[args, &["-o", "json"]].concat())).unwrap();
-    assert_eq!(values(&central(&["account", "list"]), "smartAccount").len(), 12);
+    assert_eq!(values(&central(&["customer", "list"]), "smartAccount").len(), 12);
     let renewals = central(&["renewals"]);
     let customers = |list: &str| Vec::from_iter(values(&renewals[list], "smartAccount"));
     assert_eq!(customers("ending"), ["Example Corp", "Make-Believe Hotels", "Placeholder Bank", "Pretend Power"]);

@@ -6,7 +6,6 @@ mod backup;
 mod booking;
 mod catalog;
 mod entitle;
-mod host;
 mod hosting;
 mod import;
 mod invite;
@@ -25,7 +24,6 @@ mod start;
 mod subscription;
 mod token;
 mod user;
-mod vendor_string;
 mod webhook;
 
 use super::Context;
@@ -78,28 +76,26 @@ enum Command {
     Start(start::Args),
     Init(InitArgs),
     Serve(ServeArgs),
-    #[command(name = "customer", alias = "account")]
+    #[command(name = "customer")]
     Account(account::Args),
     Catalog(catalog::Args),
     Renewals(overview::RenewalsArgs),
     Invite(invite::Args),
     Hosting(hosting::Args),
-    Host(host::Args),
     Entitle(Box<entitle::Args>),
     Order(order::Args),
     Subscription(subscription::Args),
     /// List the usage totals that products have reported.
     #[command(after_help = "Examples:\n  licraft central usage -o json")]
     Usage,
-    #[command(name = "legacy-license", alias = "old-license")]
+    #[command(name = "legacy-license")]
     OldLicense(old_license::Args),
     Import(import::Args),
     Webhook(webhook::Args),
-    VendorString(vendor_string::Args),
-    #[command(name = "invitation", alias = "registration")]
+    #[command(name = "invitation")]
     Registration(registration::Args),
     Server(server::Args),
-    #[command(name = "respond", alias = "answer")]
+    #[command(name = "respond")]
     Answer(AnswerArgs),
     User(user::Args),
     Token(token::Args),
@@ -175,7 +171,6 @@ async fn dispatch(args: Args, context: &Context) -> Result<(), CliError> {
         Command::Account(args) => account::run(dir, args, format).await,
         Command::Catalog(args) => catalog::run(dir, args, format).await,
         Command::Renewals(args) => overview::renewals(dir, args, format).await,
-        Command::Host(args) => host::run(dir, args, context).await,
         Command::Entitle(args) => entitle::run(dir, *args, format).await,
         Command::Usage => print::list(format, ask(dir, AdminRequest::Metered).await?),
         Command::OldLicense(args) => old_license::run(dir, args, format).await,
@@ -184,7 +179,6 @@ async fn dispatch(args: Args, context: &Context) -> Result<(), CliError> {
         Command::Import(args) => import::run(dir, args, format).await,
         Command::Webhook(args) => webhook::run(dir, args, format).await,
         Command::Registration(args) => registration::run(dir, args, format).await,
-        Command::VendorString(args) => vendor_string::run(dir, &args, format),
         Command::Server(args) => server::run(dir, args, format).await,
         Command::User(args) => user::run(dir, args, format).await,
         Command::Token(args) => token::run(dir, args, format).await,

@@ -181,11 +181,6 @@ impl Connect {
 }
 
 impl Client {
-    /// For the hosting code of central, which repeats its calls itself.
-    pub fn into_channel(self) -> Channel {
-        self.channel
-    }
-
     /// Whether this node is active. The error says why it does not answer.
     async fn probe(&self) -> Result<bool, String> {
         let mut cluster = ClusterClient::new(self.channel.clone());

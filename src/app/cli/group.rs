@@ -34,7 +34,7 @@ enum Verb {
         search: Search,
     },
     /// Add members to a group, and create it if it does not exist.
-    #[command(alias = "create", after_help = "Examples:\n  licraft group add berlin --subnet 192.0.2.0/24")]
+    #[command(after_help = "Examples:\n  licraft group add berlin --subnet 192.0.2.0/24")]
     Add(Members),
     /// Replace the members of a group, and create it if it does not exist.
     #[command(after_help = "Examples:\n  licraft group set design --external --user @design.txt")]

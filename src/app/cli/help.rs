@@ -1,10 +1,8 @@
 //! The layout of `--help`: commands grouped by task, and only the options that apply to a command.
 
 mod layout;
-mod old_names;
 
 use clap::Command;
-pub use old_names::hide_replaced;
 
 /// Longer lines of help are hard to read.
 pub const MAX_WIDTH: usize = 100;
@@ -52,10 +50,8 @@ fn hide_below(parent: &str, command: Command) -> Command {
 fn applies(option: &str, path: &str) -> bool {
     let is_in = |commands: &[&str]| commands.iter().any(|command| path.starts_with(&format!("{command} ")));
     match option {
-        "endpoint" | "identity" | "cluster_ca" => {
-            !is_in(&WITHOUT_NODE) || is_in(&["central host", "central hosting set"])
-        }
-        "socket" => !is_in(&WITHOUT_NODE) || is_in(&["central host"]),
+        "endpoint" | "identity" | "cluster_ca" => !is_in(&WITHOUT_NODE) || is_in(&["central hosting set"]),
+        "socket" => !is_in(&WITHOUT_NODE),
         "output" => !is_in(&WITHOUT_FORMAT),
         "to_file" => !is_in(&WITHOUT_REQUEST_FILE),
         "connection_string" | "url" | "ca" | "proxy" | "timeout" => !is_in(&LOCAL_AGENT),

@@ -56,7 +56,6 @@ enum Verb {
     },
     /// Create the response to the request file or usage report of an offline product.
     #[command(
-        alias = "answer",
         after_help = "Examples:\n  licraft instance respond request.json\n  licraft instance respond request.json response.json"
     )]
     Respond(super::answer_file::Args),

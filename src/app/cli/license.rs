@@ -7,9 +7,8 @@ use super::output::{Format, Row, cell, print_json, print_list};
 use super::place::{Place, Search};
 use clap::Subcommand;
 use proto::admin::{
-    AllocationClient, AnalyticsClient, LabelLicenseRequest, License, LicenseDetail, LicenseRef, LicensesClient,
-    LimitOverageRequest, ListLicensesRequest, ListSeatsRequest, Loan, Outlook, Term, TermStatus,
-    TransferLicenseRequest, UsageRequest, VirtualAccountRef,
+    AnalyticsClient, LabelLicenseRequest, License, LicenseDetail, LicenseRef, LicensesClient, ListLicensesRequest,
+    ListSeatsRequest, Loan, Outlook, Term, TermStatus, TransferLicenseRequest, UsageRequest, VirtualAccountRef,
 };
 use proto::to_json;
 use std::process::ExitCode;
@@ -87,19 +86,15 @@ enum Verb {
     /// List denied and queued requests: who, since when, and why.
     #[command(after_help = "Examples:\n  licraft license demand --license SOLVER")]
     Demand(super::seat::Filter),
-    Overage(Overage),
     /// Add labels to a license, or remove them. Use labels to find licenses.
-    #[command(
-        alias = "tag",
-        after_help = "Examples:
+    #[command(after_help = "Examples:
   licraft license label 'UC Manager Enhanced' --add voice --add 'cost center 7'
-  licraft license label 'UC Manager Enhanced' --remove voice"
-    )]
+  licraft license label 'UC Manager Enhanced' --remove voice")]
     Label(LabelArgs),
 }
 
 #[derive(clap::Args, Debug)]
-struct Named {
+pub struct Named {
     /// Name, entitlement tag or id:ID.
     license: String,
     /// Name or id:ID of the account; only needed if several have the license.
@@ -124,25 +119,6 @@ struct LabelArgs {
     /// Label to remove; may be repeated.
     #[arg(long, value_name = "LABEL")]
     remove: Vec<String>,
-}
-
-/// Set an overage limit that is stricter than the vendor's. Products keep their current licenses.
-#[derive(clap::Args, Debug)]
-#[command(after_help = "Examples:\n  licraft rules overage SOLVER refuse\n  licraft rules overage SOLVER 10%")]
-pub struct Overage {
-    #[command(flatten)]
-    named: Named,
-    /// `refuse`, a percentage of the purchased quantity, or `vendor` to remove your limit.
-    limit: String,
-}
-
-impl Overage {
-    pub async fn run(self, context: &Context) -> Result<(), CliError> {
-        let LicenseRef { account, license } = self.named.into();
-        let done = format!("The overage limit of {license} was saved. Products keep what they already have.");
-        let request = LimitOverageRequest { account, license, limit: self.limit };
-        context.change(&done, request, AllocationClient::limit_overage).await
-    }
 }
 
 const COLUMNS: &[&str] = &[
@@ -233,7 +209,6 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
             let columns = ["tag", "account", "virtualAccount", "instance", "user", "count", "since", "reason", "rule"];
             context.list("unmet demand", &reply.demands, &columns);
         }
-        Verb::Overage(overage) => overage.run(context).await?,
         Verb::Label(LabelArgs { named, add, remove }) => {
             let LicenseRef { account, license } = named.into();
             let mut done = format!("The labels of {license} were saved.");

@@ -3,58 +3,53 @@
 
 use super::error::CliError;
 use super::terminal::{ask, is_interactive};
+use clap::error::ErrorKind;
 use std::ffi::{OsStr, OsString};
 use std::path::Path;
 
-/// A link: its name, its command, and the values that it asks for.
-struct Link {
-    name: &'static str,
-    verb: &'static str,
-    needs: &'static [(&'static str, &'static str)],
-}
-
-const fn link(name: &'static str, verb: &'static str) -> Link {
-    Link { name, verb, needs: &[] }
-}
-
-const LINKS: [Link; 8] = [
-    link("ha_status", "status"),
-    link("ha_generatekeys", "generate-keys"),
-    Link {
-        name: "ha_provision_standby",
-        verb: "provision-standby",
-        needs: &[("--join", "Address of the active node: "), ("--code", "Pairing code: ")],
-    },
-    Link {
-        name: "ha_deploy",
-        verb: "deploy",
-        needs: &[("--vip", "Virtual IP (leave empty to keep the current one): ")],
-    },
-    link("ha_cluster_start", "start"),
-    link("ha_cluster_stop", "stop"),
-    link("ha_teardown", "teardown"),
-    link("ha_tear_down", "teardown"),
+/// Each link, and its subcommand of `licraft ha`.
+const LINKS: [(&str, &str); 8] = [
+    ("ha_status", "status"),
+    ("ha_generatekeys", "invite"),
+    ("ha_provision_standby", "join"),
+    ("ha_deploy", "deploy"),
+    ("ha_cluster_start", "start"),
+    ("ha_cluster_stop", "stop"),
+    ("ha_teardown", "teardown"),
+    ("ha_tear_down", "teardown"),
 ];
 
 /// The command line for a link. Any other command line is unchanged.
 pub fn expand(args: Vec<OsString>) -> Result<Vec<OsString>, CliError> {
     let name = args.first().and_then(|arg| Path::new(arg).file_name()).and_then(OsStr::to_str);
-    let Some(link) = LINKS.iter().find(|link| name == Some(link.name)) else { return Ok(args) };
+    let Some((_, verb)) = LINKS.into_iter().find(|(link, _)| name == Some(link)) else { return Ok(args) };
     let given = &args[1..];
-    let mut expanded: Vec<OsString> = ["licraft", "ha", link.verb].map(Into::into).to_vec();
+    let mut expanded: Vec<OsString> = ["licraft", "ha", verb].map(Into::into).to_vec();
     expanded.extend_from_slice(given);
     if given.iter().any(|arg| arg == "-h" || arg == "--help") || !is_interactive() {
         // Without a terminal, the parser reports the missing values and ends with 2.
         return Ok(expanded);
     }
-    let is_given = |option: &str| has(given, option) || option == "--vip" && has(given, "--name");
-    for (option, question) in link.needs.iter().filter(|(option, _)| !is_given(option)) {
-        let answer = ask(question)?;
-        if !answer.is_empty() {
-            expanded.extend([(*option).into(), answer.into()]);
+    let (option, question) = match verb {
+        // The command itself asks for the pairing code.
+        "join" if lacks_argument(&expanded) => (None, "Address of the active node: "),
+        "deploy" if !has(given, "--vip") && !has(given, "--name") => {
+            (Some("--vip"), "Virtual IP (leave empty to keep the current one): ")
         }
+        _ => return Ok(expanded),
+    };
+    let answer = ask(question)?;
+    if !answer.is_empty() {
+        expanded.extend(option.map(OsString::from));
+        expanded.push(answer.into());
     }
     Ok(expanded)
+}
+
+fn lacks_argument(args: &[OsString]) -> bool {
+    super::definition()
+        .try_get_matches_from(args)
+        .is_err_and(|error| error.kind() == ErrorKind::MissingRequiredArgument)
 }
 
 /// Whether `option` is given, as `--option VALUE` or `--option=VALUE`.

@@ -102,7 +102,6 @@ enum Command {
     Status,
     Vendor(vendor::Args),
     Account(account::Args),
-    #[command(alias = "va")]
     VirtualAccount(virtual_account::Args),
     Token(token::Args),
     License(license::Args),
@@ -111,13 +110,11 @@ enum Command {
     Group(group::Args),
     Rules(rule_file::Args),
     Report(report::Args),
-    #[command(alias = "convert")]
     Conversion(conversion::Args),
     Sync(sync::Args),
     Event(event::Args),
     Alert(alert::Args),
     Settings(settings::Args),
-    #[command(alias = "notice")]
     Notification(notice::Args),
     Cert(cert::Args),
     User(user::Args),
@@ -132,7 +129,6 @@ enum Command {
     Health(health::Args),
     Central(central::Args),
     Agent(Box<agent::Args>),
-    #[command(alias = "completions")]
     Completion(completion::Args),
     Version(version::Args),
     #[command(hide = true)]
@@ -218,7 +214,7 @@ impl Context {
 #[doc(hidden)]
 #[must_use]
 pub fn definition() -> clap::Command {
-    help::hide_replaced(Cli::command())
+    Cli::command()
 }
 
 /// Runs the command line `args`, which starts with the name of the program. Returns the exit code.

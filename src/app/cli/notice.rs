@@ -23,7 +23,7 @@ enum Verb {
     #[command(after_help = "Examples:\n  licraft notification list")]
     List,
     /// Create a notification channel, or change one. Filters that you omit keep their current values.
-    #[command(aliases = ["add", "create"], after_help = "Examples:
+    #[command(after_help = "Examples:
   licraft notification set team smtp://mail.example.com \\
       --from licraft@example.com --to ops@example.com
   licraft notification set chat slack:// --secret-file slack-url.txt

@@ -9,7 +9,7 @@ pub struct Place {
     #[arg(long, value_name = "ACCOUNT")]
     account: Option<String>,
     /// Name or id:ID of the virtual account.
-    #[arg(long, alias = "va", value_name = "VIRTUAL_ACCOUNT")]
+    #[arg(long, value_name = "VIRTUAL_ACCOUNT")]
     virtual_account: Option<String>,
 }
 

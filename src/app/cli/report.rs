@@ -30,8 +30,6 @@ enum Verb {
         #[command(flatten)]
         search: Search,
     },
-    /// Upload the report file of a product.
-    Upload(answer_file::Args),
     /// Download the acknowledgement of a report file, after a synchronization.
     #[command(after_help = "Examples:\n  licraft report download router-7 acknowledgement.json")]
     Download {
@@ -73,7 +71,6 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
             );
         }
         Verb::Show(args) => report_table::run(args, context).await?,
-        Verb::Upload(args) => answer_file::run(args, context).await?,
         Verb::Download { named: Named { product, account }, file } => {
             let call = context.call(ReporterRef { account, product }, ReportsClient::export);
             answer_file::save(&file, call, context).await?;

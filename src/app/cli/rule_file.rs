@@ -2,12 +2,15 @@
 
 use super::console::errln;
 use super::error::CliError;
-use super::license::Overage;
+use super::license::Named;
 use super::output::{Format, Row, print_json, print_one, put};
 use super::place::Place;
 use super::terminal::Yes;
 use super::{Context, allocation, files};
-use proto::admin::{ExportRulesRequest, RuleDiff, RuleFileRequest, RulesClient, VirtualAccountRef};
+use proto::admin::{
+    AllocationClient, ExportRulesRequest, LicenseRef, LimitOverageRequest, RuleDiff, RuleFileRequest, RulesClient,
+    VirtualAccountRef,
+};
 use serde_json::json;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -31,7 +34,14 @@ enum Verb {
     List(Place),
     #[command(flatten)]
     Allocation(allocation::Verb),
-    Overage(Overage),
+    /// Set an overage limit that is stricter than the vendor's. Products keep their current licenses.
+    #[command(after_help = "Examples:\n  licraft rules overage SOLVER refuse\n  licraft rules overage SOLVER 10%")]
+    Overage {
+        #[command(flatten)]
+        named: Named,
+        /// `refuse`, a percentage of the purchased quantity, or `vendor` to remove your limit.
+        limit: String,
+    },
     /// Print the groups, rules and overage limits as a rule file.
     #[command(after_help = "Examples:\n  licraft rules export > rules.toml")]
     Export(Place),
@@ -83,7 +93,12 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
     match args.verb {
         Verb::List(place) => allocation::list(place, context).await?,
         Verb::Allocation(verb) => allocation::run(verb, context).await?,
-        Verb::Overage(overage) => overage.run(context).await?,
+        Verb::Overage { named, limit } => {
+            let LicenseRef { account, license } = named.into();
+            let done = format!("The overage limit of {license} was saved. Products keep what they already have.");
+            let request = LimitOverageRequest { account, license, limit };
+            context.change(&done, request, AllocationClient::limit_overage).await?;
+        }
         Verb::Export(place) => {
             let VirtualAccountRef { account, virtual_account } = place.into();
             let file = context.call(ExportRulesRequest { account, virtual_account }, RulesClient::export).await?;

@@ -1,10 +1,10 @@
 //! `licraft seat`.
 
+use super::Context;
 use super::error::CliError;
 use super::instance::Named;
 use super::place::{Place, Search};
 use super::terminal::Yes;
-use super::{Context, allocation};
 use clap::Subcommand;
 use proto::admin::{FreeSeatRequest, InstanceRef, ListSeatsRequest, SeatsClient, VirtualAccountRef, WaitersClient};
 use std::process::ExitCode;
@@ -63,10 +63,6 @@ enum Verb {
         #[command(flatten)]
         yes: Yes,
     },
-    #[command(flatten)]
-    Allocation(allocation::Verb),
-    /// List the allocation rules.
-    Rules(Place),
 }
 
 #[derive(clap::Args, Debug)]
@@ -115,8 +111,6 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
             let done = format!("{} was removed from the queue.", request.instance);
             context.change(&done, request, WaitersClient::cancel).await?;
         }
-        Verb::Rules(place) => allocation::list(place, context).await?,
-        Verb::Allocation(verb) => allocation::run(verb, context).await?,
         Verb::Free { named, license, yes } => {
             let InstanceRef { account, instance } = named.into();
             yes.confirm(&format!("Free the {license} seats held by {instance}?"))?;

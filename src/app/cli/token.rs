@@ -186,7 +186,7 @@ async fn create(args: CreateArgs, context: &Context) -> Result<(), CliError> {
 }
 
 /// Creates the token, and prints the line that registers a product.
-pub async fn issue(asked: CreateTokenRequest, context: &Context) -> Result<(), CliError> {
+async fn issue(asked: CreateTokenRequest, context: &Context) -> Result<(), CliError> {
     let ephemeral = asked.ephemeral;
     let no_expiry = asked.no_expiry;
     let fixes_holder = !asked.user.is_empty() || !asked.group.is_empty();

@@ -112,7 +112,7 @@ struct Places {
     #[arg(long = "account", value_name = "ACCOUNT")]
     accounts: Vec<String>,
     /// Virtual account of a virtual account administrator; may be repeated.
-    #[arg(long = "virtual-account", alias = "va", value_name = "ACCOUNT/VIRTUAL-ACCOUNT", value_parser = place)]
+    #[arg(long = "virtual-account", value_name = "ACCOUNT/VIRTUAL-ACCOUNT", value_parser = place)]
     virtual_accounts: Vec<VirtualAccountRef>,
 }
 

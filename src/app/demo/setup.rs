@@ -87,7 +87,7 @@ fn write_node_files(plan: &Plan) -> Result<()> {
 
 async fn central(scene: &mut Scene) -> Result<()> {
     let dir = path(scene.plan.central_dir());
-    let old = "central old-license set --serial OLD-4711 --license LIFECYCLE --name Lifecycle --quantity 50 --dir";
+    let old = "central legacy-license set --serial OLD-4711 --license LIFECYCLE --name Lifecycle --quantity 50 --dir";
     scene.program.run(&old.split(' ').chain([dir.as_str()]).collect::<Vec<_>>()).await?;
     scene.start(CENTRAL)?;
     done("the vendor's central: root, issuing CA, a smart account with 13 licenses");
@@ -155,8 +155,8 @@ async fn register(scene: &Scene) -> Result<()> {
     let socket = path(scene.plan.socket(primary));
     let bound = ["--smart-account", SMART_ACCOUNT, "--virtual-account", VIRTUAL_ACCOUNT];
     let dir = path(scene.plan.central_dir());
-    let code = [&["central", "registration", "create", "--dir", &dir][..], &bound].concat();
-    let code = text(&scene.program.json(&code).await?, "code")?;
+    let invite = ["central", "invite", SMART_ACCOUNT, "--virtual-account", VIRTUAL_ACCOUNT, "--dir", &dir];
+    let code = text(&scene.program.json(&invite).await?, "code")?;
     let request = ["--socket", &socket, "account", "request", ACCOUNT, "--requested-by", "admin", "--code", &code];
     scene.program.run(&[&request[..], &bound].concat()).await?;
     scene.program.run(&["--socket", &socket, "account", "approve", ACCOUNT]).await?;

@@ -19,7 +19,7 @@ socket = next(work.glob("primary-node/**/*.sock"))
 
 def carry_to_the_server(request):
     (work / "request.json").write_bytes(request)
-    subprocess.run([sys.argv[1], "--socket", socket, "instance", "answer", work / "request.json"], check=True)
+    subprocess.run([sys.argv[1], "--socket", socket, "instance", "respond", work / "request.json"], check=True)
     return (work / "request.answer.json").read_bytes()
 
 

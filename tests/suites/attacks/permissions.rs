@@ -133,7 +133,7 @@ fn users_of_one_account_see_nothing_of_another() {
     let lab = Lab::start();
     let bound = ["--smart-account", "Example Corp", "--virtual-account", "Branch"];
     lab.run(PRIMARY, &[&["account", "request", "OTHER"][..], &bound].concat());
-    lab.run(PRIMARY, &["va", "create", "--account", ACCOUNT, "Lab"]);
+    lab.run(PRIMARY, &["virtual-account", "create", "--account", ACCOUNT, "Lab"]);
     lab.user("own", &["--role", "local-account-administrator", "--account", ACCOUNT]);
     lab.user("other", &["--role", "local-account-administrator", "--account", "OTHER"]);
     lab.user("lab", &["--role", "virtual-account-administrator", "--virtual-account", "TEST/Lab"]);

@@ -45,11 +45,11 @@ fn a_signature_that_anybody_can_make(lab: &Lab) {
 
 /// A user gives an object a name that looks like the id of another one, which an administrator means.
 fn a_name_that_looks_like_an_id(lab: &Lab) {
-    let list = || lab.json(PRIMARY, &["va", "list", "--account", ACCOUNT]);
+    let list = || lab.json(PRIMARY, &["virtual-account", "list", "--account", ACCOUNT]);
     let default = list()[0]["id"].clone();
     let trap = format!("id:{default}");
-    lab.run(PRIMARY, &["va", "create", "--account", ACCOUNT, &trap]);
-    lab.run(PRIMARY, &["va", "rename", "--account", ACCOUNT, &trap, "Headquarters"]);
+    lab.run(PRIMARY, &["virtual-account", "create", "--account", ACCOUNT, &trap]);
+    lab.run(PRIMARY, &["virtual-account", "rename", "--account", ACCOUNT, &trap, "Headquarters"]);
     let now = list();
     let renamed = now.as_array().unwrap().iter().find(|va| va["id"] == default).unwrap();
     assert_eq!(renamed["name"], "Headquarters", "{now}");

@@ -36,9 +36,9 @@ fn refused(answer: &Answer, status: StatusCode, code: &str) {
 
 /// A second account in addition to that of the demo.
 fn other_account(lab: &Lab) {
-    lab.central(&["account", "create", "Other Corp", "--virtual-account", "Site"]);
+    lab.central(&["customer", "create", "Other Corp", "--virtual-account", "Site"]);
     let bound = ["--smart-account", "Other Corp", "--virtual-account", "Site"];
-    let made = lab.central(&[&["registration", "create", "-o", "json"][..], &bound].concat());
+    let made = lab.central(&["invite", "Other Corp", "-o", "json"]);
     let made: Value = serde_json::from_str(&made).unwrap();
     let request = ["account", "request", OTHER, "--code", made["code"].as_str().unwrap()];
     lab.run(PRIMARY, &[&request[..], &bound].concat());
@@ -88,7 +88,7 @@ fn no_client_sees_the_registration_token_of_another_account() {
     let shown = |name: &str, account: &str| {
         lab.user(name, &["--role", "local-account-administrator", "--account", account]);
         let session = caller.sign_in(name, PASSWORD);
-        let found = lab.json(PRIMARY, &["va", "list", "--account", account]);
+        let found = lab.json(PRIMARY, &["virtual-account", "list", "--account", account]);
         let path = format!("/inventory/{}/tokens", found[0]["id"]);
         let page = caller.post(&path, session.cookie(), &[("once", ID), ("description", "branch")]);
         let (_, rest) = page.text.split_once(r#"id="token">"#).unwrap_or_else(|| panic!("no token: {}", page.text));

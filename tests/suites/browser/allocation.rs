@@ -106,7 +106,7 @@ fn an_administrator_sees_each_denial_and_decides_who_gets_what() {
 
 fn a_hard_limit_cuts_products_off(site: &Site<'_>) {
     for tag in ["BASE", "LIFECYCLE", "ENHANCED", "ENHANCED_PLUS", "TELEPRESENCE_ROOM"] {
-        site.sell(&format!("--license {tag} --over-use refuse --grace 0"));
+        site.sell(&format!("--license {tag} --overage refuse --grace 0"));
     }
     site.json("sync now");
     for product in ["infra-1", "infra-2", "calls-1", "calls-2"] {
@@ -171,7 +171,7 @@ fn rules_decide(site: &Site<'_>) {
     assert_eq!(browser.value("#user"), "EVE");
     assert_eq!(
         site.rest("GET", "licenses/CONSOLE/explanation?user=eve", &Value::Null),
-        site.json("seat explain CONSOLE --user eve")
+        site.json("rules explain CONSOLE --user eve")
     );
 
     let job = |token: &str, options: &str| {
@@ -181,7 +181,7 @@ fn rules_decide(site: &Site<'_>) {
     site.says(&job(" --group interns", " --user ann"), 1, "Rule: deny group Interns.");
     site.says(&job("", " --private"), 1, "name the user");
     let login = String::from_utf8(Command::new("id").arg("-un").output().unwrap().stdout).unwrap();
-    site.json(&format!("seat cap CONSOLE {} 0", login.trim().to_uppercase()));
+    site.json(&format!("rules cap CONSOLE {} 0", login.trim().to_uppercase()));
     site.says(&job("", ""), 75, "Rule: cap user");
     site.rest("PUT", "groups/site", &json!({ "subnets": ["192.0.2.0/24"] }));
     site.rest(
@@ -203,7 +203,7 @@ fn rules_decide(site: &Site<'_>) {
     browser.press("Save");
     browser.until_says("Your own limit: tolerate 10 %");
     site.says("agent request --dir products/calls-2 --license BASIC=12", 1, "Rule: overage limit");
-    site.says("license overage CONSOLE 10%", 1, "can only be stricter");
+    site.says("rules overage CONSOLE 10%", 1, "can only be stricter");
 }
 
 fn users_see_the_queue(site: &Site<'_>) {
@@ -289,7 +289,7 @@ fn scripts_read_the_seat_history(site: &Site<'_>, denied_at: &str) {
 }
 
 fn parallel_jobs_count_separately_and_learn_their_limits(site: &Site<'_>) {
-    site.sell("--license MESH --name Mesh --quantity 2 --over-use refuse --lease 30");
+    site.sell("--license MESH --name Mesh --quantity 2 --overage refuse --lease 30");
     site.json("sync now");
     let made = site.json("token create --ephemeral");
     let connection = made["connection"].as_str().unwrap();
@@ -297,7 +297,7 @@ fn parallel_jobs_count_separately_and_learn_their_limits(site: &Site<'_>) {
     let holder = format!("{} {}", testkit::program(), job("--user bob -- sleep 600"));
     let _holder = site.lab.program(&Vec::from_iter(holder.split(' ')));
     until("the job", || site.run("seat list --license MESH").1.contains("bob"));
-    site.json("seat reserve MESH --user chief 1");
+    site.json("rules reserve MESH --user chief 1");
     assert_eq!(site.metric("licraft_licenses_reserved", "MESH"), 1.0);
     (0..3).for_each(|_| site.says(&job("--user joe -- true"), 75, "Rule: reserve 1 for user chief."));
     site.says("license show MESH", 0, "Too early to tell, but check the rules");
@@ -311,7 +311,7 @@ fn parallel_jobs_count_separately_and_learn_their_limits(site: &Site<'_>) {
     a_denial_leads_to_the_holders(site);
     site.says(&job("--user chief -- true"), 0, "");
     scripts_read_the_seat_history(site, rows[0]["time"].as_str().unwrap());
-    site.json("seat cap MESH bob 1");
+    site.json("rules cap MESH bob 1");
     site.says(
         &job("--user bob --wait 2 -- true"),
         75,
@@ -326,24 +326,24 @@ fn parallel_jobs_count_separately_and_learn_their_limits(site: &Site<'_>) {
 }
 
 fn commands_infer_what_they_can(site: &Site<'_>) {
-    site.sell("--license SOLVER --name Solver --quantity 2 --over-use refuse --lease 30");
+    site.sell("--license SOLVER --name Solver --quantity 2 --overage refuse --lease 30");
     site.json("sync now");
     site.json("license transfer SOLVER --from Default --to Other --quantity 2");
-    site.says("seat deny SOLVER --user eve", 0, "in virtual account Other");
-    site.says("seat explain SOLVER --user eve", 0, "Rule: deny user eve.");
-    site.says("seat deny SOLVER --user eve --virtual-account Default", 0, "Default has no SOLVER");
-    site.says("seat reserve SOLVER interns 1", 1, "the group belongs to Default");
+    site.says("rules deny SOLVER --user eve", 0, "in virtual account Other");
+    site.says("rules explain SOLVER --user eve", 0, "Rule: deny user eve.");
+    site.says("rules deny SOLVER --user eve --virtual-account Default", 0, "Default has no SOLVER");
+    site.says("rules reserve SOLVER interns 1", 1, "the group belongs to Default");
     site.json("settings set site-domains corp.example");
     site.json("group add design --virtual-account Other --user ann,CORP\\bob,bob@corp.example");
     assert_eq!(site.json("group remove design --virtual-account Other --user bob")["users"], json!(["ann"]));
-    site.says("seat reserve SOLVER design 1", 0, "reserve 1 for group design");
-    site.says("seat keep SOLVER 1", 0, "does not allow borrowing");
+    site.says("rules reserve SOLVER design 1", 0, "reserve 1 for group design");
+    site.says("rules keep SOLVER 1", 0, "does not allow borrowing");
 
-    site.json("seat deny ESSENTIAL --user eve");
+    site.json("rules deny ESSENTIAL --user eve");
     site.says("agent request --dir products/calls-1 --license ESSENTIAL=1", 0, "");
     until("the alert", || site.run("alert list").1.contains("might apply"));
     site.check("/seats", "seats-warnings", "calls-1 bypassed it");
-    site.json("seat deny-unidentified ESSENTIAL");
+    site.json("rules deny-unidentified ESSENTIAL");
     site.says("agent request --dir products/calls-1 --license ESSENTIAL=2", 1, "no user");
 }
 
@@ -358,7 +358,7 @@ fn one_file_has_all_rules(site: &Site<'_>) {
 
     site.sell("--license OPEN --name Open --quantity 2");
     site.json("sync now");
-    site.says("seat reserve OPEN --user ann 1", 1, "licraft rules overage OPEN refuse");
+    site.says("rules reserve OPEN --user ann 1", 1, "licraft rules overage OPEN refuse");
     for (table, next_step) in [("", "licraft rules overage OPEN refuse"), ("[overage]", "under [overage]")] {
         write("open.toml", &format!("{table}\n[groups.Interns]\n[licenses.OPEN]\nreserve.\"user ann\" = 1\n"));
         site.says("rules apply open.toml --yes", 1, next_step);
@@ -373,7 +373,7 @@ fn one_file_has_all_rules(site: &Site<'_>) {
     site.says("group list --virtual-account Other", 0, "design");
     site.sell("--license LATER --name Later --quantity 2");
     site.json("sync now");
-    site.says("seat explain LATER --user bob", 0, "only allow user ann");
+    site.says("rules explain LATER --user bob", 0, "only allow user ann");
 
     site.check("/rule-file", "rule-file-editor", "All groups");
     browser.fill("#text", "\n[licenses.LATER]\nmax-borrow = '2d'");
@@ -388,9 +388,9 @@ fn one_file_has_all_rules(site: &Site<'_>) {
 }
 
 fn an_idle_seat_goes_to_a_waiter(site: &Site<'_>) {
-    site.sell("--license EDITOR --name Editor --quantity 2 --over-use refuse --lease 9");
+    site.sell("--license EDITOR --name Editor --quantity 2 --overage refuse --lease 9");
     site.json("sync now");
-    site.json("seat idle EDITOR 1s");
+    site.json("rules idle EDITOR 1s");
     let token = site.json("token create --ephemeral");
     let connection = token["connection"].as_str().unwrap();
     let [active, idle] = [(); 2].map(|()| {

@@ -44,9 +44,9 @@ fn is_sound(browser: &Browser, name: &'static str) {
 
 fn a_typed_target_gets_the_transfer(lab: &Lab, browser: &Browser) {
     for n in 30..52 {
-        lab.run(PRIMARY, &["va", "create", &format!("Site {n}"), "--account", ACCOUNT]);
+        lab.run(PRIMARY, &["virtual-account", "create", &format!("Site {n}"), "--account", ACCOUNT]);
     }
-    lab.run(PRIMARY, &["va", "create", "Old Site 42", "--account", ACCOUNT]);
+    lab.run(PRIMARY, &["virtual-account", "create", "Old Site 42", "--account", ACCOUNT]);
     for (list, button) in [("/licenses?q=essential", "Transfer to Site 42"), ("/product-instances", "Transfer anyway")]
     {
         browser.open(&lab.vip(list));
@@ -84,9 +84,9 @@ fn lists_and_navigation_fit_a_laptop(lab: &Lab, browser: &Browser) {
 }
 
 fn a_wrong_code_is_corrected(lab: &Lab, browser: &Browser) {
-    lab.central(&["account", "create", "Branch Corp", "--virtual-account", "North"]);
+    lab.central(&["customer", "create", "Branch Corp", "--virtual-account", "North"]);
     let place = ["--smart-account", "Branch Corp", "--virtual-account", "North"];
-    let made = lab.central(&[&["registration", "create", "-o", "json"][..], &place].concat());
+    let made = lab.central(&["invite", "Branch Corp", "-o", "json"]);
     let made: Value = serde_json::from_str(&made).unwrap();
     let code = made["code"].as_str().unwrap();
     let wrong = format!("{}{}", if code.starts_with('7') { '5' } else { '7' }, &code[1..]);

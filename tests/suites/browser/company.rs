@@ -24,7 +24,7 @@ fn an_alert_reaches_mail_webhook_and_syslog_with_one_id_across_a_failover() {
         port(SYSLOG)
     );
     let _syslog = lab.rsyslog(&config);
-    let notice = |args: &[&str]| lab.run(PRIMARY, &[&["notice"], args].concat());
+    let notice = |args: &[&str]| lab.run(PRIMARY, &[&["notification"], args].concat());
     notice(&["set", "siem", &format!("syslog://127.0.0.1:{}", port(SYSLOG))]);
     notice(&[
         "set",

@@ -35,17 +35,8 @@ impl Jobs for Browser {
     }
 
     fn requests_account(&self, lab: &Lab) {
-        lab.central(&["account", "create", "Branch Corp", "--virtual-account", "North"]);
-        let made = lab.central(&[
-            "registration",
-            "create",
-            "--smart-account",
-            "Branch Corp",
-            "--virtual-account",
-            "North",
-            "-o",
-            "json",
-        ]);
+        lab.central(&["customer", "create", "Branch Corp", "--virtual-account", "North"]);
+        let made = lab.central(&["invite", "Branch Corp", "-o", "json"]);
         let made: serde_json::Value = serde_json::from_str(&made).unwrap();
         for (field, text) in [
             ("#name", "NORTH"),
@@ -103,7 +94,7 @@ fn each_daily_job_takes_few_clicks() {
     assert_eq!(String::from_utf8_lossy(&pdf).matches("/MediaBox [0 0 59").count(), 1, "one A4 page");
     std::fs::write(pictures().join("position.pdf"), pdf).unwrap();
 
-    lab.run(PRIMARY, &["va", "create", "Lab"]);
+    lab.run(PRIMARY, &["virtual-account", "create", "Lab"]);
     lab.run(PRIMARY, &["license", "transfer", "ESSENTIAL", "--from", "Default", "--to", "Lab", "--quantity", "9"]);
     job("transfer without harm", 2, &|| {
         way(&["Transfer Essential User"], "9 → 6 lowest in 90 days: 6 -3 → 0");
@@ -163,7 +154,7 @@ fn a_new_server_gets_its_first_product_a_backup_and_a_standby_on_the_pages() {
     browser.until_says("Two steps to the first license");
     browser.log();
     browser.is_sound("first-steps");
-    lab.central(&["account", "create", "Branch Corp", "--virtual-account", "North"]);
+    lab.central(&["customer", "create", "Branch Corp", "--virtual-account", "North"]);
     let invited: serde_json::Value =
         serde_json::from_str(&lab.central(&["invite", "Branch Corp", "-o", "json"])).unwrap();
     browser.fill("#invitation", invited["invitation"].as_str().unwrap());

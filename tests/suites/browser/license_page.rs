@@ -55,7 +55,7 @@ fn a_denial_a_reservation_and_the_order_take_at_most_four_clicks() {
         });
         browser.click("button[aria-label^='Remove Reserved for group analysts']");
         browser.until("the removal", "return !document.querySelector('button[aria-label^=\"Remove Reserved\"]')");
-        until("the removal", || json("seat rules").as_array().unwrap().len() == 2);
+        until("the removal", || json("rules list").as_array().unwrap().len() == 2);
     }
     browser.open(&lab.vip("/reports/denials"));
     assert_eq!(faults_here(&browser, "history-denials"), [""; 0]);

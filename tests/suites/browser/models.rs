@@ -87,15 +87,15 @@ fn an_administrator_handles_files_old_licenses_and_reservations() {
         json!({ "grant_type": "client_credentials", "client_id": client["id"], "client_secret": client["secret"] });
     let token = curl(&Value::Null, "POST", "/oauth/token", login)["access_token"].take();
     let rest = |method, path: &str, body| curl(&token, method, &format!("/api/v1/accounts/TEST/{path}"), body);
-    lab.run(PRIMARY, &["seat", "reserve", "CONSOLE", "support", "1"]);
-    lab.run(PRIMARY, &["seat", "cap", "CONSOLE", "bob", "1"]);
-    let kind = lab.json(PRIMARY, &["seat", "rules"])[1]["kind"].take();
+    lab.run(PRIMARY, &["rules", "reserve", "CONSOLE", "support", "1"]);
+    lab.run(PRIMARY, &["rules", "cap", "CONSOLE", "bob", "1"]);
+    let kind = lab.json(PRIMARY, &["rules", "list"])[1]["kind"].take();
     rest("PUT", "licenses/CONSOLE/seat-rule", json!({ "kind": kind, "name": "eve", "count": 2 }));
     let request = std::fs::read_to_string(path("borrow.json")).unwrap();
     assert_eq!(rest("POST", "request-files", json!({ "document": request }))["refused"], false);
     for (path, command, count) in [
         ("seats", ["seat", "list"], 1),
-        ("seat-rules", ["seat", "rules"], 3),
+        ("seat-rules", ["rules", "list"], 3),
         ("usage-reports", ["report", "list"], 1),
         ("conversions", ["conversion", "list"], 2),
     ] {

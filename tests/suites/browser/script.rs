@@ -85,7 +85,7 @@ fn texts_from_products_and_users_are_shown_as_text_and_never_run() {
 /// Puts hostile texts into every field that users and products can fill.
 fn fill(lab: &Lab) {
     lab.product(HOSTILE);
-    lab.run(PRIMARY, &["va", "create", "--account", ACCOUNT, NAMED]);
+    lab.run(PRIMARY, &["virtual-account", "create", "--account", ACCOUNT, NAMED]);
     let bound = ["--smart-account", NAMED, "--virtual-account", NAMED, "--requested-by", HOSTILE];
     lab.run(PRIMARY, &[&["account", "request", NAMED][..], &bound].concat());
     let place = ["--smart-account", "Example Corp", "--virtual-account", "Headquarters"];

@@ -49,9 +49,9 @@ fn read_help(browser: &Browser, lab: &Lab) {
 
 /// Adds data so that the pages show everything: a second virtual account, labels, and licenses that others cover.
 fn furnish(lab: &Lab) {
-    lab.run(PRIMARY, &["va", "create", "Lab", "--account", ACCOUNT]);
+    lab.run(PRIMARY, &["virtual-account", "create", "Lab", "--account", ACCOUNT]);
     let labels = ["--add", "voice", "--add", "cost center 7"];
-    lab.run(PRIMARY, &[&["license", "tag", "ENHANCED", "--account", ACCOUNT][..], &labels].concat());
+    lab.run(PRIMARY, &[&["license", "label", "ENHANCED", "--account", ACCOUNT][..], &labels].concat());
     let what = ["entitle", "--license", "ENHANCED", "--name", "Enhanced User", "--quantity", "0"];
     let place = ["--smart-account", "Example Corp", "--virtual-account", "Headquarters", "--covered-by", "ESSENTIAL"];
     lab.central(&[&what[..], &place].concat());

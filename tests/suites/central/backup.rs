@@ -158,7 +158,7 @@ async fn the_command_saves_an_encrypted_file_whether_central_runs_or_not() {
         assert!(!String::from_utf8_lossy(&std::fs::read(path(name)).unwrap()).contains("PRIVATE KEY"));
         let restored = work.path().join(format!("from-{name}"));
         assert_eq!(central_cli(&restored, &["restore", &path(name), "--passphrase-file", &path("passphrase")]).0, 0);
-        assert_eq!(central_cli(&restored, &["account", "list"]), central_cli(&home, &["account", "list"]));
+        assert_eq!(central_cli(&restored, &["customer", "list"]), central_cli(&home, &["customer", "list"]));
     }
 }
 

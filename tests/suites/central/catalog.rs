@@ -165,20 +165,20 @@ async fn the_commands_ask_before_they_reach_a_customer() {
     let run = |line: &str| central_cli(&central.home(), &line.split(' ').collect::<Vec<_>>());
     for (line, status, says) in [
         ("catalog set PRO --name Pro", 0, "New in the catalog: PRO (Pro)."),
-        ("catalog set BASE --over-use refuse", 2, "This reaches 1 customer."),
-        ("catalog set BASE --over-use refuse --dry-run", 0, "It restricts licenses that are already sold.\nNothing"),
-        ("catalog set BASE --over-use refuse --yes -o plain", 0, "1\t0\n"),
+        ("catalog set BASE --overage refuse", 2, "This reaches 1 customer."),
+        ("catalog set BASE --overage refuse --dry-run", 0, "It restricts licenses that are already sold.\nNothing"),
+        ("catalog set BASE --overage refuse --yes -o plain", 0, "1\t0\n"),
         ("order add --smart-account Example --virtual-account Lab --license BASE=2 --days 9", 0, "refuse"),
         ("entitle --smart-account Example --virtual-account Lab --license BASE --lease 60", 0, "lease"),
         ("catalog list -o plain", 0, "BASE\tBASE License\t1\t1\tover-use: refuse\n"),
-        ("account show Example -o plain", 0, "exceptions\tLab\tBASE\tlease\n"),
-        ("account show Example", 0, "BASE of Default changes in: over-use"),
-        ("account show Exam", 1, "there is no smart account"),
+        ("customer show Example -o plain", 0, "exceptions\tLab\tBASE\tlease\n"),
+        ("customer show Example", 0, "BASE of Default changes in: over-use"),
+        ("customer show Exam", 1, "there is no smart account"),
         ("renewals -o plain", 0, "ending\tExample\tLab\tBASE\t"),
         ("renewals --days 3 -o json", 0, r#""ending": []"#),
         ("catalog follow BASE --smart-account Example --virtual-account Lab --yes", 0, "License; overage: refuse."),
         ("catalog remove PRO --yes", 0, "PRO is removed"),
-        ("host --smart-account Example --socket /nonexistent", 2, "several virtual accounts"),
+        ("invite Example", 1, "Example has 2 virtual accounts"),
     ] {
         let (code, out, error) = run(line);
         assert!(code == status && format!("{out}{error}").contains(says), "{line}: {code} {out}{error}");

@@ -28,7 +28,7 @@ async fn the_external_id_and_the_contact_are_wherever_the_customer_is() {
         ann.get(&format!("/search?q={text}")).await.says("North");
     }
     assert!(ann.get("/orders?format=csv").await.text.contains("cus_42"));
-    let listed = central_cli(&central.home(), &["account", "list", "-o", "json"]).1;
+    let listed = central_cli(&central.home(), &["customer", "list", "-o", "json"]).1;
     assert!(listed.contains("cus_42") && listed.contains("it@north.example"), "{listed}");
 }
 

@@ -91,10 +91,6 @@ async fn an_invitation_names_a_known_site_and_can_be_revoked() {
     let invited = shop.ok("POST", "/invitations", Some(body)).await["invitation"].take();
     assert_eq!(central_cli(&central.home(), &["invitation", "revoke", invited["id"].as_str().unwrap(), "--yes"]).0, 0);
     assert_eq!(accept(&parsed(&invited["invitation"]), SERVER).await, Err(RefusalReason::CodeInvalid));
-
-    let create = ["registration", "create", "--smart-account", "Example", "--virtual-account", "Default"];
-    let (_, said, _) = central_cli(&central.home(), &create);
-    assert!(said.contains("account request Test --smart-account Example"), "{said}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -926,7 +926,7 @@ async fn files_have_the_same_bytes_as_the_network() {
     std::fs::write(&request_file, &request).unwrap();
     scene.central.stop().await;
     drop(reopen(&scene.central.home()).await);
-    let args = ["answer", request_file.to_str().unwrap(), response_file.to_str().unwrap()];
+    let args = ["respond", request_file.to_str().unwrap(), response_file.to_str().unwrap()];
     let (status, _, error) = central_cli(&scene.central.home(), &args);
     assert_eq!(status, 0, "{error}");
     assert_eq!(std::fs::read(&response_file).unwrap(), online);
@@ -1014,7 +1014,7 @@ fn the_commands_report_their_changes() {
         assert_eq!(status, 0, "{args:?}: {error}");
         out
     };
-    let (status, _, error) = central_cli(&home, &["account", "list"]);
+    let (status, _, error) = central_cli(&home, &["customer", "list"]);
     assert_eq!(status, 1);
     assert!(error.contains("run `licraft central init --dir"), "{error}");
 
@@ -1026,9 +1026,9 @@ fn the_commands_report_their_changes() {
         assert_eq!(std::fs::metadata(home.join(key)).unwrap().permissions().mode() & 0o777, 0o600, "{key}");
     }
     assert_eq!(central_cli(&home, &["init"]).0, 1, "it must not overwrite an old one");
-    assert_eq!(ok(&["account", "list"]), "No smart accounts.\n");
+    assert_eq!(ok(&["customer", "list"]), "No smart accounts.\n");
     assert_eq!(
-        ok(&["account", "create", "Example", "--virtual-account", "Default"]),
+        ok(&["customer", "create", "Example", "--virtual-account", "Default"]),
         "Created smart account Example, virtual account Example/Default.\n"
     );
     let entitle = |extra: &[&str]| {
@@ -1046,8 +1046,8 @@ fn the_commands_report_their_changes() {
 
     // The same commands while `serve` uses the store.
     let serving = CentralProcess::start(&home);
-    assert_eq!(ok(&["account", "list", "-o", "plain"]), "Example\tDefault\t\tBASE\tBase License\t12\t0\t0\t\n");
-    let json: serde_json::Value = serde_json::from_str(&ok(&["account", "list", "-o", "json"])).unwrap();
+    assert_eq!(ok(&["customer", "list", "-o", "plain"]), "Example\tDefault\t\tBASE\tBase License\t12\t0\t0\t\n");
+    let json: serde_json::Value = serde_json::from_str(&ok(&["customer", "list", "-o", "json"])).unwrap();
     assert_eq!(json[0]["terms"][1]["billing"], "usage");
     assert_eq!(ok(&["server", "list"]), "No servers.\n");
     let (status, _, error) = central_cli(&home, &["server", "revoke", "abc"]);

@@ -72,7 +72,7 @@ fn commands_and_a_starting_central_wait_for_each_other() {
     drop(Service::create(home, "Test", None, &operator(), wall_clock()).unwrap());
     let names = ["A", "B", "C", "D", "E", "F"];
     std::thread::scope(|scope| {
-        let commands = names.map(|name| scope.spawn(move || central_cli(home, &["account", "create", name])));
+        let commands = names.map(|name| scope.spawn(move || central_cli(home, &["customer", "create", name])));
         let _central = CentralProcess::start(home);
         for command in commands {
             let (code, _, errors) = command.join().unwrap();

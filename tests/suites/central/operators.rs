@@ -14,7 +14,7 @@ impl Offline {
         let home = dir.path().join("central");
         let offline = Self { _dir: dir, home };
         offline.ok(&["init", "--name", "Example Vendor"]);
-        offline.ok(&["account", "create", "Example", "--virtual-account", "Default", "--virtual-account", "Lab"]);
+        offline.ok(&["customer", "create", "Example", "--virtual-account", "Default", "--virtual-account", "Lab"]);
         offline
     }
 
@@ -52,7 +52,7 @@ fn the_root_key_goes_to_the_given_file_also_without_a_folder() {
     assert!(output.status.success() && said.contains("Root key:     safe.pem"), "{said}");
     let key = std::fs::read_to_string(dir.path().join("safe.pem")).unwrap();
     assert!(key.starts_with("-----BEGIN PRIVATE KEY-----\n") && !home.join("root-key.pem").exists());
-    assert_eq!(central_cli(&home, &["account", "list"]).0, 0, "central opens without it");
+    assert_eq!(central_cli(&home, &["customer", "list"]).0, 0, "central opens without it");
     let (_, shown, _) = central_cli(&home, &["issuing-ca", "show", "-o", "plain"]);
     assert!(shown.starts_with("1\t"), "{shown}");
 }
@@ -60,13 +60,13 @@ fn the_root_key_goes_to_the_given_file_also_without_a_folder() {
 #[test]
 fn each_order_is_stored_with_its_changes() {
     let central = Offline::new();
-    assert_eq!(central.ok(&["order", "list"]), "No orders.\n");
+    assert_eq!(central.ok(&["order", "book"]), "No orders.\n");
     central.entitle("Default", "7", &[]);
     central.entitle("Default", "7", &[]);
     central.entitle("Default", "5", &["--term-end", "2999-12-31"]);
     central.entitle("Lab", "1", &[]);
     central.entitle("Default", "0", &[]);
-    let orders = central.json(&["order", "list", "--virtual-account", "Default"]);
+    let orders = central.json(&["order", "changes", "--virtual-account", "Default"]);
     let change = |order: &serde_json::Value| {
         let text = |key: &str| order[key].as_str().map(str::to_owned);
         (text("before"), text("after"))
@@ -81,8 +81,8 @@ fn each_order_is_stored_with_its_changes() {
     assert_eq!(changes, expected, "the newest first, and only real changes");
     let me = format!("uid {}", rustix::process::getuid().as_raw());
     assert!(orders[0]["by"] == me.as_str() && orders[0]["licenseBefore"]["terms"][1]["quantity"] == 5);
-    assert_eq!(central.json(&["order", "list", "--limit", "1"]).as_array().unwrap().len(), 1);
-    assert_eq!(central.json(&["order", "list", "--smart-account", "Else"]), serde_json::json!([]));
+    assert_eq!(central.json(&["order", "changes", "--limit", "1"]).as_array().unwrap().len(), 1);
+    assert_eq!(central.json(&["order", "changes", "--smart-account", "Else"]), serde_json::json!([]));
 }
 
 #[test]
@@ -105,7 +105,7 @@ fn a_trial_is_one_command_and_becomes_a_purchase() {
         "ord_2\t\tExample\tDefault\t1\tX\t30\t2999-01-15\t2999-12-31\tusage\tfuture\t40 from 2999-07-01\n"
     );
     assert_eq!(run("order book --before ord_2")[0]["reference"], "T");
-    let listed = &run("account list")[0];
+    let listed = &run("customer list")[0];
     assert!(listed["purchased"] == 0 && listed["exportControlled"] == true, "{listed}");
     assert_eq!(listed["rules"].as_str().unwrap().split("; ").count(), 3);
     let other = run("order add --smart-account Example --virtual-account Lab --license X --quantity 1");
@@ -124,27 +124,27 @@ fn accounts_are_renamed_and_deleted_when_empty() {
     let central = Offline::new();
     central.entitle("Lab", "7", &[]);
     assert_eq!(
-        central.ok(&["account", "rename", "Example", "--virtual-account", "Lab", "Laboratory"]),
+        central.ok(&["customer", "rename", "Example", "--virtual-account", "Lab", "Laboratory"]),
         "Virtual account Example/Lab is renamed to Example/Laboratory.\n"
     );
     central.ok(&["user", "create", "eve", "--smart-account", "Example"]);
     assert_eq!(
-        central.ok(&["account", "rename", "Example", "Sample"]),
+        central.ok(&["customer", "rename", "Example", "Sample"]),
         "Smart account Example is renamed to Sample.\n"
     );
-    let list = central.ok(&["account", "list", "-o", "plain"]);
+    let list = central.ok(&["customer", "list", "-o", "plain"]);
     assert_eq!(list, "Sample\tDefault\t\t\t\t0\t0\t0\t\nSample\tLaboratory\t\tBASE\tBase License\t7\t0\t0\t\n");
     assert_eq!(central.json(&["user", "list"])[0]["sees"], "Sample");
 
     for (args, why) in [
-        (&["account", "rename", "Sample", "--virtual-account", "Laboratory", "Default"][..], "there already is"),
-        (&["account", "rename", "Nobody", "Else"], "there is no smart account \"Nobody\""),
-        (&["account", "rename", "Sample", "bad\u{7}name"], "control character"),
+        (&["customer", "rename", "Sample", "--virtual-account", "Laboratory", "Default"][..], "there already is"),
+        (&["customer", "rename", "Nobody", "Else"], "there is no smart account \"Nobody\""),
+        (&["customer", "rename", "Sample", "bad\u{7}name"], "control character"),
         (
-            &["account", "delete", "Sample", "--virtual-account", "Laboratory", "--yes"],
+            &["customer", "delete", "Sample", "--virtual-account", "Laboratory", "--yes"],
             "still has purchased licenses, BASE",
         ),
-        (&["account", "delete", "Sample", "--yes"], "still has 2 virtual accounts"),
+        (&["customer", "delete", "Sample", "--yes"], "still has 2 virtual accounts"),
     ] {
         let error = central.refused(args);
         assert!(error.contains(why), "{args:?}: {error}");
@@ -162,14 +162,14 @@ fn accounts_are_renamed_and_deleted_when_empty() {
         "--quantity",
         "0",
     ]);
-    central.ok(&["account", "delete", "Sample", "--virtual-account", "Laboratory", "--yes"]);
-    central.ok(&["account", "delete", "Sample", "--virtual-account", "Default", "--yes"]);
-    let error = central.refused(&["account", "delete", "Sample", "--yes"]);
+    central.ok(&["customer", "delete", "Sample", "--virtual-account", "Laboratory", "--yes"]);
+    central.ok(&["customer", "delete", "Sample", "--virtual-account", "Default", "--yes"]);
+    let error = central.refused(&["customer", "delete", "Sample", "--yes"]);
     assert!(error.contains("is still used by user eve"), "{error}");
     central.ok(&["user", "delete", "eve", "--yes"]);
-    assert_eq!(central.ok(&["account", "delete", "Sample", "--yes"]), "Smart account Sample is deleted.\n");
-    assert_eq!(central.ok(&["account", "list"]), "No smart accounts.\n");
-    assert_eq!(central.json(&["order", "list"])[0]["after"], serde_json::Value::Null);
+    assert_eq!(central.ok(&["customer", "delete", "Sample", "--yes"]), "Smart account Sample is deleted.\n");
+    assert_eq!(central.ok(&["customer", "list"]), "No smart accounts.\n");
+    assert_eq!(central.json(&["order", "changes"])[0]["after"], serde_json::Value::Null);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -177,13 +177,13 @@ async fn accounts_in_use_can_be_renamed_but_not_deleted() {
     let scene = Scene::new().await;
     let home = scene.central.home();
     for args in [
-        &["account", "rename", "Example", "Sample"][..],
-        &["account", "rename", "Sample", "--virtual-account", "Default", "Other"],
+        &["customer", "rename", "Example", "Sample"][..],
+        &["customer", "rename", "Sample", "--virtual-account", "Default", "Other"],
     ] {
         assert_eq!(central_cli(&home, args).0, 0, "{args:?}");
     }
     let (status, _, error) =
-        central_cli(&home, &["account", "delete", "Sample", "--virtual-account", "Other", "--yes"]);
+        central_cli(&home, &["customer", "delete", "Sample", "--virtual-account", "Other", "--yes"]);
     assert_eq!((status, error.contains("account \"TEST\" of server")), (1, true), "{error}");
     scene.node.synchronize(scene.account, "admin").await.unwrap();
 }
@@ -225,8 +225,8 @@ fn the_audit_log_names_every_change_and_shows_when_it_was_altered() {
     let central = Offline::new();
     central.entitle("Default", "7", &[]);
     central.ok(&["user", "create", "ann"]);
-    central.refused(&["account", "rename", "Nobody", "Else"]);
-    central.ok(&["account", "rename", "Example", "Sample"]);
+    central.refused(&["customer", "rename", "Nobody", "Else"]);
+    central.ok(&["customer", "rename", "Example", "Sample"]);
     let file = central.home.join("../audit.jsonl");
     let path = file.to_str().unwrap();
     assert_eq!(central.ok(&["audit", "export", path]), format!("5 entries are in {path}.\n"));

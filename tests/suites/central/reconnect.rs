@@ -170,14 +170,15 @@ async fn servers_learn_new_names_and_a_code_outlives_a_rename() {
 #[test]
 fn a_product_and_its_transfer_outlive_a_backup_that_lacks_the_whole_server() {
     const SALE: &str = "
-        central account create A/S --virtual-account V
+        central customer create A/S --virtual-account V
         central order add --smart-account A/S --virtual-account V --license S --quantity 5 --reference I1 --yes
-        code = central registration create --smart-account A/S --virtual-account V";
+        central settings set public-host central.example.com
+        code = central invite A/S --virtual-account V";
     let mut site = Site::new(Path::new(env!("CARGO_BIN_EXE_licraft")));
     site.play(&format!(
         "write password.txt correct horse battery staple
          central init --name Vendor --root-key root-key.pem
-         central catalog set S --name S --over-use refuse --yes
+         central catalog set S --name S --overage refuse --yes
          central backup copy
          {SALE}
          start primary-node

@@ -112,7 +112,7 @@ async fn other_tools_check_events_that_arrive_in_order_through_failures_and_a_ki
     assert_eq!(taken[0]["id"], refused["id"]);
 
     shop.answer("all", all, 410);
-    run(&["account", "create", "New"]);
+    run(&["customer", "create", "New"]);
     until("the stop", || run(&["webhook", "list"])[0]["status"] == "stopped");
     shop.answer("all", all, 204);
     run(&["webhook", "test", "all"]);

@@ -109,9 +109,9 @@ fn a_change_prints_the_same_json_as_rest() {
     let changed = |args: &[&str], key: &str| json(&node, args)[key].clone();
     assert_eq!(changed(&["account", "deactivate", "TEST", "--reason", "over", "--yes"], "statusReason"), "over");
     assert_eq!(changed(&["account", "activate", "TEST"], "status"), "active");
-    assert_eq!(changed(&["va", "create", "Lab"], "name"), "Lab");
+    assert_eq!(changed(&["virtual-account", "create", "Lab"], "name"), "Lab");
     assert_eq!(changed(&["settings", "set", "min-password-bytes", "9"], "value"), "9");
-    assert_eq!(changed(&["license", "tag", "ENH", "--add", "voice"], "licenses")[0]["labels"][0], "voice");
+    assert_eq!(changed(&["license", "label", "ENH", "--add", "voice"], "licenses")[0]["labels"][0], "voice");
     let made = json(&node, &["user", "create", "ann"]);
     assert_eq!((&made["name"], &made["role"]), (&"ann".into(), &"read-only".into()));
     assert!(made["password"].is_string(), "{made}");
@@ -120,9 +120,9 @@ fn a_change_prints_the_same_json_as_rest() {
     let token = changed(&["token", "create"], "id").to_string();
     assert_eq!(changed(&["token", "revoke", &token, "--yes"], "status"), "revoked");
     // A deletion returns nothing.
-    let delete = ["va", "delete", "Lab", "--yes"];
+    let delete = ["virtual-account", "delete", "Lab", "--yes"];
     assert_eq!(json(&node, &delete), serde_json::json!({}));
-    node.run(&["va", "create", "Lab"]).success();
+    node.run(&["virtual-account", "create", "Lab"]).success();
     assert_eq!(plain(&node, &delete), "");
 }
 
@@ -159,7 +159,7 @@ fn users_have_roles_and_one_administrator_is_always_left() {
     let file = ["--password-file", password.to_str().unwrap()];
     let place = ["user", "create", "bob", "--role", "local-account-administrator", "--account", "TEST"];
     table(&node, &[&place[..], &file].concat());
-    let va = ["user", "create", "eve", "--role", "virtual-account-administrator", "--va", "TEST/Default"];
+    let va = ["user", "create", "eve", "--role", "virtual-account-administrator", "--virtual-account", "TEST/Default"];
     table(&node, &[&va[..], &file].concat());
     let listed = json(&node, &["user", "list"]);
     let row = |name: &str| listed.as_array().unwrap().iter().find(|u| u["name"] == name).unwrap().clone();
@@ -253,8 +253,8 @@ fn a_second_factor_is_enrolled_confirmed_and_reset() {
 #[test]
 fn licenses_have_labels_and_are_found_by_them() {
     let node = Node::with_account();
-    table(&node, &["license", "tag", "ENH", "--add", "voice", "--add", "cost center 7"]);
-    table(&node, &["license", "tag", "UC Manager Essential", "--add", "voice"]);
+    table(&node, &["license", "label", "ENH", "--add", "voice", "--add", "cost center 7"]);
+    table(&node, &["license", "label", "UC Manager Essential", "--add", "voice"]);
     let labels = |args: &[&str]| -> Vec<String> {
         let rows = json(&node, &[&["license", "list"][..], args].concat());
         rows.as_array().unwrap().iter().map(|p| format!("{}: {}", p["tag"], p["labels"])).collect()
@@ -264,21 +264,21 @@ fn licenses_have_labels_and_are_found_by_them() {
     // The license is known, but it has no pool in this virtual account before it is purchased or used there.
     assert_eq!(labels(&["--label", "voice"]).len(), 1);
     assert_eq!((labels(&["--search", "DEFAULT"]).len(), labels(&["--search", "nothing"]).len()), (1, 0));
-    let said = table(&node, &["license", "tag", "ENH", "--remove", "cost center 7", "--remove", "never there"]);
+    let said = table(&node, &["license", "label", "ENH", "--remove", "cost center 7", "--remove", "never there"]);
     assert_eq!(said, "The labels of ENH were saved. It had no label \"never there\".\n");
     assert_eq!(labels(&[]), [r#""ENH": ["voice"]"#]);
     for (args, says) in [
-        (&["license", "tag", "ENH", "--add", "a,b"][..], "Error: A label has at most 64 bytes and no comma."),
-        (&["license", "tag", "ENH", "--add", ""], "Error: The label must not be empty"),
-        (&["license", "tag", "NONE", "--add", "x"], "Error: there is no license `NONE`"),
+        (&["license", "label", "ENH", "--add", "a,b"][..], "Error: A label has at most 64 bytes and no comma."),
+        (&["license", "label", "ENH", "--add", ""], "Error: The label must not be empty"),
+        (&["license", "label", "NONE", "--add", "x"], "Error: there is no license `NONE`"),
     ] {
         let said = stderr(&node.run(args).code(1));
         assert!(said.starts_with(says), "{args:?}: {said}");
     }
-    node.run(&["license", "tag", "ENH"]).code(2);
+    node.run(&["license", "label", "ENH"]).code(2);
     let many: Vec<String> = (0..17).map(|n| format!("label {n}")).collect();
     let many: Vec<&str> = many.iter().flat_map(|l| ["--add", l]).collect();
-    let said = stderr(&node.run(&[&["license", "tag", "ENH"], &many[..]].concat()).code(1));
+    let said = stderr(&node.run(&[&["license", "label", "ENH"], &many[..]].concat()).code(1));
     assert!(said.contains("would have 18 labels; at most 16"), "{said}");
     assert!(plain(&node, &["audit", "export"]).contains("ENH +voice +cost center 7"));
 }
@@ -432,9 +432,9 @@ fn the_audit_log_names_every_change_and_shows_when_it_was_altered() {
 #[test]
 fn virtual_accounts_and_tokens() {
     let node = Node::with_account();
-    let id = plain(&node, &["va", "create", "Lab"]);
+    let id = plain(&node, &["virtual-account", "create", "Lab"]);
     assert!(id.trim_end().parse::<u64>().is_ok(), "{id}");
-    node.run(&["va", "rename", "Lab", "Laboratory", "--account", "TEST"]).success();
+    node.run(&["virtual-account", "rename", "Lab", "Laboratory", "--account", "TEST"]).success();
     let list = json(&node, &["virtual-account", "list"]);
     assert!(list.as_array().unwrap().iter().any(|va| va["name"] == "Laboratory" && va["default"] == false));
 
@@ -463,11 +463,11 @@ fn virtual_accounts_and_tokens() {
     }
     let id = listed["id"].to_string();
     node.run(&["token", "revoke", &id, "-y"]).success();
-    assert!(plain(&node, &["token", "list", "--va", "Laboratory"]).contains("\trevoked\t"));
-    let run = node.run(&["va", "delete", "Laboratory", "--yes"]).code(1);
+    assert!(plain(&node, &["token", "list", "--virtual-account", "Laboratory"]).contains("\trevoked\t"));
+    let run = node.run(&["virtual-account", "delete", "Laboratory", "--yes"]).code(1);
     assert!(stderr(&run).starts_with("Error: "), "{}", stderr(&run));
-    node.run(&["va", "create", "Empty"]).success();
-    node.run(&["va", "delete", "Empty", "--yes"]).success();
+    node.run(&["virtual-account", "create", "Empty"]).success();
+    node.run(&["virtual-account", "delete", "Empty", "--yes"]).success();
 }
 
 #[test]
@@ -478,8 +478,11 @@ fn a_lost_reply_creates_no_second_token_and_fails_no_deletion() {
     let tokens = json(&node, &["token", "list", "--reveal"]);
     assert_eq!(tokens.as_array().unwrap().len(), 1);
     assert_eq!(tokens[0]["token"], made["token"]);
-    for change in [&["va", "create", "Lab"][..], &["va", "rename", "Lab", "Attic"], &["va", "delete", "Attic", "--yes"]]
-    {
+    for change in [
+        &["virtual-account", "create", "Lab"][..],
+        &["virtual-account", "rename", "Lab", "Attic"],
+        &["virtual-account", "delete", "Attic", "--yes"],
+    ] {
         node.ledger.fail_next([super::fake::lost_reply()]);
         node.run(change).success();
         assert_eq!(node.ledger.faults_left(), 0, "the reply must have been lost");
@@ -492,11 +495,11 @@ fn a_license_that_only_one_account_has_needs_no_account() {
     node.ledger.must(license::Command::UseDataVersion { version: license::DATA_VERSION });
     let run = |line: &str| node.run(&Vec::from_iter(line.split(' ')));
     run("account request SECOND --smart-account S --virtual-account W").success();
-    for command in ["license show", "license usage", "seat explain", "seat list --license"] {
+    for command in ["license show", "license usage", "rules explain", "seat list --license"] {
         run(&format!("{command} ENH --virtual-account Default")).success();
     }
-    run("license tag ENH --add voice").success();
-    run("seat cap ENH ann 1").success();
+    run("license label ENH --add voice").success();
+    run("rules cap ENH ann 1").success();
     assert!(stderr(&run("license show NONE").code(1)).contains("there is no license `NONE`"));
     run("account approve SECOND").success();
     assert!(stderr(&run("license show ENH").code(1)).contains("several accounts have the license `ENH`"));
@@ -505,7 +508,7 @@ fn a_license_that_only_one_account_has_needs_no_account() {
 #[test]
 fn licenses_and_instances() {
     let node = Node::with_account();
-    node.run(&["va", "create", "Lab"]).success();
+    node.run(&["virtual-account", "create", "Lab"]).success();
     let token = json(&node, &["token", "create"])["token"].as_str().unwrap().to_owned();
     node.register(&token, "SN1", Some("router-7"), 12);
     node.register(&token, "SN2", None, 1);
@@ -544,7 +547,7 @@ fn licenses_and_instances() {
     assert_eq!(counts(&all), [10, 13, 13, -7]);
     assert_eq!((&all["status"], &all["outOfCompliance"]), (&"out-of-compliance".into(), &1.into()));
     assert!(all["date"].as_str().unwrap().starts_with("20") && all["date"].as_str().unwrap().len() == 10);
-    assert_eq!(counts(&day(&["ENH", "--va", "Lab", "--days", "400"])), [4, 0, 0, 4]);
+    assert_eq!(counts(&day(&["ENH", "--virtual-account", "Lab", "--days", "400"])), [4, 0, 0, 4]);
     let shown = table(&node, &["license", "usage", "UC Manager Enhanced"]);
     let head: Vec<_> =
         shown.lines().next().unwrap().split("  ").map(str::trim).filter(|word| !word.is_empty()).collect();
@@ -565,7 +568,7 @@ fn licenses_and_instances() {
     assert!(table(&node, &["instance", "show", "PI-SOFTWARE:SN2"]).contains("UC Manager Enhanced"));
     assert_eq!(json(&node, &["instance", "show", "router-7"])["licenses"][0]["count"], 12);
     node.run(&["instance", "transfer", "router-7", "--to", "Lab"]).success();
-    assert!(plain(&node, &["instance", "list", "--va", "Lab"]).contains("router-7"));
+    assert!(plain(&node, &["instance", "list", "--virtual-account", "Lab"]).contains("router-7"));
     node.run(&["instance", "remove", "router-7", "--yes"]).success();
     assert_eq!(json(&node, &["instance", "list"]).as_array().unwrap().len(), 1);
 
@@ -790,18 +793,18 @@ fn the_commands_for_the_cluster() {
     let run = table(&node, &["ha", "invite"]);
     assert!(run.contains("Pairing code for 2 nodes, valid for 30 minutes: AB-CD\n"), "{run}");
     assert!(run.contains("LICRAFT_PAIRING_CODE=AB-CD licraft ha join 192.168.1.5:7441\n"), "{run}");
-    let made = json(&node, &["ha", "generate-keys", "--nodes", "1"]);
+    let made = json(&node, &["ha", "invite", "--nodes", "1"]);
     assert_eq!((&made["code"], &made["nodes"]), (&"AB-CD".into(), &1.into()));
-    let run = table(&node, &["ha", "provision-witness", "--join", "192.168.1.5:7441", "--code", "AB-CD"]);
+    let run = table(&node, &["ha", "join", "--witness", "192.168.1.5:7441", "--code", "AB-CD"]);
     assert!(run.contains("`licraft ha deploy` on the node"), "{run}");
     assert_eq!(run, table(&node, &["ha", "join", "192.168.1.5:7441", "--witness", "--code", "AB-CD"]));
     assert!(run.contains("joined as witness"), "{run}");
     assert_eq!(node.cluster.calls.lock().pop().unwrap(), "provision 192.168.1.5:7441 true");
-    let named = ["ha", "provision-standby", "--join", "192.168.1.5:7441", "--code", "AB-CD", "--name", "node-b"];
+    let named = ["ha", "join", "192.168.1.5:7441", "--code", "AB-CD", "--name", "node-b"];
     node.run(&named).success();
-    let run = node.run(&["ha", "provision-standby", "--join", "192.168.1.5:7441", "--code", "X"]).code(1);
+    let run = node.run(&["ha", "join", "192.168.1.5:7441", "--code", "X"]).code(1);
     assert!(stderr(&run).contains("Error: the pairing code is wrong\nTry: make another"), "{}", stderr(&run));
-    let run = node.run(&["ha", "provision-standby", "--join", "a:1", "--code", "X", "--replace"]).code(2);
+    let run = node.run(&["ha", "join", "a:1", "--code", "X", "--replace"]).code(2);
     assert!(stderr(&run).contains("--yes"));
     let run = table(&node, &["ha", "deploy", "--vip", "192.168.1.12,2001:db8::12", "--interface", "ens192"]);
     assert!(run.starts_with("passed   clocks ") && run.contains("warning  voters"), "{run}");

@@ -12,7 +12,7 @@ fn a_user_is_erased_after_a_confirmation() {
     assert!(stderr(&run("privacy erase ann --yes").failure()).contains("ha upgrade --finish"));
     node.ledger.must(Command::UseDataVersion { version: DATA_VERSION });
     assert_eq!(stdout(&run("privacy erase ann").success()), "No record names ann. Nothing was erased.\n");
-    run("seat cap ENH ann 1").success();
+    run("rules cap ENH ann 1").success();
     let is_in_events = || node.ledger.state().events(0).any(|event| event.message.contains("user ann"));
 
     assert!(stdout(&run("privacy erase ann --dry-run").success()).starts_with("Would erase ann from:\n  1 event\n"));

@@ -32,7 +32,6 @@ fn rare_commands_and_options_are_advanced_and_old_ones_are_hidden() {
         let (first, rest) = help.split_once("\nAdvanced:").unwrap();
         assert!(first.contains(normal) && rest.contains(advanced), "{help}");
     }
-    assert!(!output("ha --help").contains("generate-keys") && !output("seat --help").contains("allow"));
 }
 
 #[test]
@@ -41,7 +40,7 @@ fn options_without_effect_are_hidden_but_accepted() {
         ("demo", false, false),
         ("check", true, false),
         ("central order add", false, true),
-        ("central host", true, true),
+        ("central hosting set", true, true),
     ] {
         for help in [output(&format!("{command} -h")), output(&format!("help {command}"))] {
             assert_eq!(
@@ -67,7 +66,7 @@ fn agent_commands_list_only_their_own_options() {
 #[test]
 fn suggested_commands_include_the_name() {
     let node = Node::with_account();
-    let saved = stdout(&node.run(&["notice", "set", "siem", "syslog://logs.example.com"]).success());
+    let saved = stdout(&node.run(&["notification", "set", "siem", "syslog://logs.example.com"]).success());
     assert!(saved.contains("`licraft notification test siem`"), "{saved}");
 }
 
@@ -109,15 +108,7 @@ fn a_missing_confirmation_does_not_look_like_a_prompt() {
 }
 
 #[test]
-fn aliases_lead_to_their_commands() {
-    assert_eq!(output("notification list -h"), output("notice list -h"));
-    assert_eq!(output("notification add -h"), output("notice set -h"));
-    assert_eq!(output("central order create -h"), output("central order add -h"));
-    assert_eq!(output("central customer list -h"), output("central account list -h"));
-    assert_eq!(output("central legacy-license list -h"), output("central old-license list -h"));
-    licraft::cli::definition().try_get_matches_from("licraft central catalog set A --overage 10%".split(' ')).unwrap();
-    assert_eq!(output("license tag -h"), output("license label -h"));
-    assert_eq!(output("instance answer -h"), output("instance respond -h"));
+fn status_prints_the_same_as_ha_status() {
     let node = Node::active();
     assert_eq!(stdout(&node.run(&["status"]).success()), stdout(&node.run(&["ha", "status"])));
 }

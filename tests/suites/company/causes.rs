@@ -38,7 +38,7 @@ fn an_expired_subscription_is_one_notification_and_one_acknowledgement() {
         format!("slack slack://{at}/slack/hidden-part"),
         format!("duty pagerduty://{at} --secret-file routing-key"),
     ] {
-        works(&lab, &format!("notice set {channel} --kind licenses-expired"));
+        works(&lab, &format!("notification set {channel} --kind licenses-expired"));
     }
 
     sell(&lab, -370, -5);

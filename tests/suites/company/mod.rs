@@ -202,10 +202,10 @@ fn people_sign_in_with_ldap_until_they_leave_and_a_local_administrator_always_ca
     assert!(caller.get("/", bea.cookie()).text.contains("Shortage of 99 licenses"));
     assert_eq!(caller.get("/administration", bea.cookie()).status, StatusCode::FORBIDDEN);
     // A rule stays with its place when the names change.
-    lab.run(PRIMARY, &["va", "create", "Lab"]);
+    lab.run(PRIMARY, &["virtual-account", "create", "Lab"]);
     lab.set("directory-roles", "cn=Buyers,o=corp => account-read-only: TEST/Lab");
-    lab.run(PRIMARY, &["va", "rename", "Lab", "Old"]);
-    lab.run(PRIMARY, &["va", "create", "Lab"]);
+    lab.run(PRIMARY, &["virtual-account", "rename", "Lab", "Old"]);
+    lab.run(PRIMARY, &["virtual-account", "create", "Lab"]);
     let bea = caller.sign_in("bea", "bea-password");
     let seen = caller.get("/inventory", bea.cookie()).text;
     assert!(seen.contains(">Old<") && !seen.contains(">Lab<"), "{seen}");

@@ -40,7 +40,7 @@ fn mail_reaches_exim_in_each_way_without_copies_or_a_lockout() {
     }
     let set = |name: &str, rest: &str| {
         format!(
-            "notice set {name} {rest} --from {name}@example.com --to a@example.com;b@example.com; --kind notices-delayed"
+            "notification set {name} {rest} --from {name}@example.com --to a@example.com;b@example.com; --kind notices-delayed"
         )
     };
     let log = || lab.read("spool/mainlog");
@@ -58,16 +58,16 @@ fn mail_reaches_exim_in_each_way_without_copies_or_a_lockout() {
         ("oauth", format!("{oauth} --secret-file client"), "A=token"),
     ] {
         works(&lab, &set(name, &rest));
-        works(&lab, &format!("notice test {name}"));
+        works(&lab, &format!("notification test {name}"));
         let log = log();
         let line = log.lines().find(|line| line.contains(&format!("<= {name}@"))).unwrap();
         assert!(line.contains(logged) && line.ends_with("for a@example.com b@example.com"), "{line}");
     }
     assert!(lab.tunnels(MAIL_TLS) > 0 && lab.tunnels(CLOUD) > 0);
     works(&lab, &set("oauth", &format!("{oauth} --secret-file wrong")));
-    fails(&lab, "notice test oauth", "invalid_client");
+    fails(&lab, "notification test oauth", "invalid_client");
 
-    let deliveries = || lab.run(PRIMARY, &["notice", "log", "-o", "plain"]);
+    let deliveries = || lab.run(PRIMARY, &["notification", "log", "-o", "plain"]);
     until("the slow mail", || deliveries().contains("\tslow\t") && log().contains("<= slow@"));
     assert_eq!(["a slow copy", "authenticator failed"].map(|text| log().matches(text).count()), [1, 1], "{}", log());
     assert!(
@@ -94,7 +94,7 @@ fn chats_webhooks_syslog_and_central_are_reached_as_they_expect() {
     fails(&lab, sync, "response is not accepted");
     lab.write("cloud.json", "{}");
     lab.set("proxy-login", "");
-    for line in [sync, "notice test slack"] {
+    for line in [sync, "notification test slack"] {
         lab.set("proxy-exceptions", "corp.example");
         fails(&lab, line, "needs a name and a password");
         lab.set("proxy-exceptions", "corp.example, 127.0.0.0/8");
@@ -109,7 +109,7 @@ fn webhooks(lab: &Lab, at: &str) {
     lab.write("hook-key", HOOK_KEY.trim_start_matches("whsec_"));
     lab.write("routing-key", &"k".repeat(32));
     lab.write("teams-url", &format!("https://{at}/teams/run?sig=hidden-part"));
-    let set = |rest: &str| works(lab, &format!("notice set {rest} --kind licenses-running-out"));
+    let set = |rest: &str| works(lab, &format!("notification set {rest} --kind licenses-running-out"));
     for name in ["signed", "gone", "busy", "broken"] {
         set(&format!("{name} https://{at}/{name} --secret-file hook-key"));
     }
@@ -118,7 +118,7 @@ fn webhooks(lab: &Lab, at: &str) {
     set("slack slack://127.0.0.1");
     set("teams teams:// --secret-file teams-url");
     set(&format!("duty pagerduty://{at} --secret-file routing-key"));
-    works(lab, "notice test signed");
+    works(lab, "notification test signed");
     lab.set("notice-retry-seconds", "1");
     lab.set("licenses-in-use-percent", "40");
     until("the alert", || ["slack", "teams", "v2", "gone", "busy"].iter().all(|path| !got(lab, path).is_empty()));
@@ -139,9 +139,9 @@ fn webhooks(lab: &Lab, at: &str) {
     until("further attempts", || got(lab, "broken").len() >= 4);
     assert_eq!(["gone", "busy"].map(|path| got(lab, path).len()), [1, 1]);
     lab.write("cloud.json", "{}");
-    works(lab, "notice test gone");
+    works(lab, "notification test gone");
     until("the notices that waited", || lab.read("got-gone").contains("alert.cleared"));
-    assert!(!lab.run(PRIMARY, &["notice", "list", "-o", "json"]).contains("hidden-part"));
+    assert!(!lab.run(PRIMARY, &["notification", "list", "-o", "json"]).contains("hidden-part"));
     lab.hides("hidden-part");
 }
 
@@ -159,11 +159,11 @@ fn syslog(lab: &Lab) {
         template(name="parsed" type="string" string="%inputname% %protocol-version% %app-name% %msgid%\n")
         action(type="omfile" file="{dir}syslog" template="parsed")"#
     );
-    works(lab, &format!("notice set siem syslog+udp://127.0.0.1:{plain}"));
-    fails(lab, "notice test siem", "refused");
+    works(lab, &format!("notification set siem syslog+udp://127.0.0.1:{plain}"));
+    fails(lab, "notification test siem", "refused");
     let _syslog = lab.rsyslog(&config);
-    works(lab, &format!("notice set siem syslog://127.0.0.1:{tls}"));
-    fails(lab, "notice test siem", "not delivered");
+    works(lab, &format!("notification set siem syslog://127.0.0.1:{tls}"));
+    fails(lab, "notification test siem", "not delivered");
     lab.write("word", "word");
     lab.shell(
         "openssl pkcs12 -export -in cert.pem -inkey key.pem -certfile company.pem -passout file:word -out own.pfx",
@@ -173,8 +173,8 @@ fn syslog(lab: &Lab) {
         (format!("syslog+tcp://127.0.0.1:{plain}"), "imptcp"),
         (format!("syslog+udp://127.0.0.1:{plain}"), "imudp"),
     ] {
-        works(lab, &format!("notice set siem {rest}"));
-        works(lab, "notice test siem");
+        works(lab, &format!("notification set siem {rest}"));
+        works(lab, "notification test siem");
         until(input, || lab.read("syslog").contains(&format!("{input} 1 licraft test")));
     }
 }

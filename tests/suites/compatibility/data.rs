@@ -27,10 +27,11 @@ fn open(release: &Release) -> Site {
 pub fn shown(site: &mut Site, part: &str) -> Facts {
     let mut facts = Facts::new();
     for line in story::part(part).lines() {
+        let (line, pinned_as) = line.split_once(" # pinned as ").unwrap_or((line, line));
         let (line, not_data) = line.split_once(" # without ").unwrap_or((line, ""));
         let answer = site.json(line);
         assert!(answer.as_array().is_none_or(|rows| !rows.is_empty()), "`{line}` shows nothing");
-        let name: Vec<_> = line.split(' ').take(3).collect();
+        let name: Vec<_> = pinned_as.split(' ').take_while(|word| *word != "#").take(3).collect();
         let is_data = |fact: &String| {
             let path = fact.split(" = ").next().unwrap();
             !not_data.split_whitespace().any(|member| path.contains(&format!(".{member}")))
@@ -144,7 +145,7 @@ fn the_folders_of_a_release_show_the_same_and_go_on() {
         }
         story::sign_in(&site);
         // Central answers a request that it has answered before with the same bytes.
-        site.play("central answer answered.request again.response");
+        site.play("central respond answered.request again.response");
         let read = |name| std::fs::read(site.path(name)).unwrap();
         assert!(read("again.response") == read("waiting.response"));
         go_on(&mut site);

@@ -35,7 +35,7 @@ fn what_needs_the_new_data_waits_for_the_operator_and_says_so() {
         "vendor add @other-central/vendor-root.pem",
     ];
     new.iter().for_each(|line| refused(&mut site, line, "`licraft ha upgrade --finish`"));
-    site.play("sync export-request new.request --account TEST\ncentral answer new.request new.response");
+    site.play("sync export-request new.request --account TEST\ncentral respond new.request new.response");
     refused(&mut site, "sync import-response new.response --dry-run", "`licraft ha upgrade --finish`");
     refused(&mut site, "ha upgrade --finish", "only by restoring a backup");
     refused(&mut site, "@witness ha upgrade --finish --yes", "a witness cannot make changes");

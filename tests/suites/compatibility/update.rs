@@ -58,7 +58,10 @@ fn update(release: &Release) {
         [testkit::release(release.commit), testkit::program().into()].map(|path| path.canonicalize().unwrap());
     let (mut site, mut round) = (Site::unpack(&old, &story::pinned(release)), 0);
     story::start(&mut site);
-    site.play(&story::part("go on"));
+    let go_on = story::part("go on");
+    // Releases before 0.6.0 know the command only by its former name.
+    let has_respond = site.runner(&old)().args(["central", "respond", "--help"]).output().unwrap().status.success();
+    site.play(&if has_respond { go_on } else { go_on.replace("central respond", "central answer") });
     let [primary, secondary, witness] = NODES;
     for (node, program) in [(secondary, &new), (secondary, &old), (witness, &new), (primary, &new), (secondary, &new)] {
         replace(&mut site, node, program, &old);

@@ -142,7 +142,6 @@ fn the_reference_has_every_command() {
         let (name, shared) = (group.get_name(), shared_options(group, Some(&program)));
         text += &format!("\n## {name}\n\n{}.\n{shared}{head}{}", about(group), rows(name, group));
     }
-    text += &super::old_names::section(&program);
     is_generated("commands", &text);
 }
 
@@ -154,10 +153,7 @@ fn unknown_word<'a>(program: &Command, line: &'a str) -> Option<&'a str> {
     for word in words.take_while(|word| !matches!(*word, "#" | "|" | "…" | "--" | "-->" | "COMMAND")) {
         if word.starts_with('-') && word != "-" {
             let is = |arg: &&Arg| {
-                arg.get_long()
-                    .into_iter()
-                    .chain(arg.get_all_aliases().unwrap_or_default())
-                    .any(|long| word == format!("--{long}"))
+                arg.get_long().is_some_and(|long| word == format!("--{long}"))
                     || arg.get_short().is_some_and(|short| word == format!("-{short}"))
             };
             let Some(option) = command.get_arguments().find(is) else { return Some(word) };

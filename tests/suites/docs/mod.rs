@@ -5,7 +5,6 @@ mod architecture;
 mod commands;
 mod license_subjects;
 mod links;
-mod old_names;
 mod settings;
 mod sizing;
 

@@ -76,23 +76,23 @@ fn settings_and_audit_logs_are_read_from_any_file() {
 #[test]
 fn a_twin_is_refused_and_twins_that_exist_stay_usable() {
     let node = Node::with_account();
-    node.run(&["va", "create", "Müller"]).success();
+    node.run(&["virtual-account", "create", "Müller"]).success();
     node.run(&["user", "create", "Müller"]).success();
-    node.run(&["va", "create", "Other"]).success();
+    node.run(&["virtual-account", "create", "Other"]).success();
     for (args, first) in [
-        (&["va", "create", "Mu\u{308}ller"][..], "Müller"),
-        (&["va", "rename", "Other", "müller"], "Müller"),
+        (&["virtual-account", "create", "Mu\u{308}ller"][..], "Müller"),
+        (&["virtual-account", "rename", "Other", "müller"], "Müller"),
         (&["user", "create", "MÜLLER"], "Müller"),
         (&["account", "request", "TE\u{200b}ST", "--smart-account", "A", "--virtual-account", "B"], "TEST"),
     ] {
         let said = stderr(&node.run(args).code(1));
         assert!(said.contains(&format!("\"{first}\", which looks the same")), "{said}");
     }
-    node.run(&["va", "rename", "Other", "OTHER"]).success();
+    node.run(&["virtual-account", "rename", "Other", "OTHER"]).success();
     let account = node.ledger.state().account_by_name("TEST").unwrap().id;
     node.ledger.must(Command::CreateVirtualAccount { account, name: "müller".into() });
     node.run(&["token", "create", "--virtual-account", "müller"]).success();
-    node.run(&["va", "rename", "müller", "Meier"]).success();
+    node.run(&["virtual-account", "rename", "müller", "Meier"]).success();
 }
 
 #[test]
@@ -102,12 +102,12 @@ fn central_refuses_twins() {
         |line: &str| licraft().arg("central").args(line.split(' ')).arg("--dir").arg(dir.path().join("c")).assert();
     let entitle = "entitle --smart-account Müller --virtual-account Lab --name One --quantity 5 --license";
     run("init --name Vendor").success();
-    run("account create Müller --virtual-account Lab").success();
+    run("customer create Müller --virtual-account Lab").success();
     run(&format!("{entitle} TAG1")).success();
     for (line, first) in [
-        ("account create Mu\u{308}ller", "Müller"),
-        ("account create Müller --virtual-account LAB", "Lab"),
-        ("account create New --virtual-account a --virtual-account A", "a"),
+        ("customer create Mu\u{308}ller", "Müller"),
+        ("customer create Müller --virtual-account LAB", "Lab"),
+        ("customer create New --virtual-account a --virtual-account A", "a"),
         (&format!("{entitle} tag1"), "TAG1"),
     ] {
         let said = stderr(&run(line).code(1));

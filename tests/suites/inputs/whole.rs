@@ -17,7 +17,7 @@ fn mailed_files_and_pasted_values_pass_through_the_whole_system() {
     let (request, response) = (path("request"), path("response"));
     server(&["sync", "export-request", &request]);
     mail(&request);
-    lab.central(&["answer", &request, &response]);
+    lab.central(&["respond", &request, &response]);
     mail(&response);
     assert!(lab.run(PRIMARY, &["sync", "import-response", &response]).contains("is synchronized"));
     lab.run(PRIMARY, &["settings", "set", "central-url", &lab.at_central("")]);
@@ -26,7 +26,7 @@ fn mailed_files_and_pasted_values_pass_through_the_whole_system() {
     for (content, tag) in [("A\r\nB\r\n", "OLD_A"), ("A\nB\n", "OLD_B")] {
         std::fs::write(&old, content).unwrap();
         let becomes = ["--license", tag, "--name", tag, "--quantity", "7", "--term-end", "9999-12-31"];
-        lab.central(&[&["old-license", "set", "--file", &old][..], &becomes].concat());
+        lab.central(&[&["legacy-license", "set", "--file", &old][..], &becomes].concat());
     }
     std::fs::write(path("copy.lic"), "\u{feff}A \nB").unwrap();
     server(&["conversion", "add", &path("copy.lic")]);
@@ -50,7 +50,7 @@ fn mailed_files_and_pasted_values_pass_through_the_whole_system() {
     let (request, answer) = (path("leaves"), path("answer"));
     agent(&["deregister", "--to-file", &request]);
     mail(&request);
-    server(&["instance", "answer", &request, &answer]);
+    server(&["instance", "respond", &request, &answer]);
     mail(&answer);
     agent(&["import", &answer]);
 }

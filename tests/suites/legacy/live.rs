@@ -13,10 +13,10 @@ fn a_cluster_and_central_are_upgraded_while_old_agents_go_on() {
     primary.json("ha promote --yes");
     primary.agent(&old, "request --license BASE=1", "plain");
 
-    let others = [("secondary-node", "provision-standby"), ("witness", "provision-witness")].map(|(name, verb)| {
-        let (node, code) = (site.waiting(name, "ha join ADDRESS --replace"), primary.json("ha generate-keys"));
+    let others = [("secondary-node", "join"), ("witness", "join --witness")].map(|(name, verb)| {
+        let (node, code) = (site.waiting(name, "ha join ADDRESS --replace"), primary.json("ha invite"));
         let [join, code] = [&code["joinAddress"], &code["code"]].map(|text| text.as_str().unwrap());
-        node.json(&format!("ha {verb} --replace --yes --join {join} --code {code}"));
+        node.json(&format!("ha {verb} --replace --yes {join} --code {code}"));
         assert_eq!(node.json("ha set-aside list").as_array().unwrap().len(), 1);
         node
     });

@@ -33,11 +33,11 @@ fn a_single_server_converts_when_it_starts_with_all_that_is_only_in_its_log() {
     now.insert("notes.txt".into(), site.files("single")["notes.txt"]);
     assert_eq!(now, before, "the old data is set aside as it was");
 
-    node.json("va create After --account BRANCH");
+    node.json("virtual-account create After --account BRANCH");
     drop(node);
     let node = site.serving("single");
     assert_eq!(node.json("ha set-aside list"), kept, "it converts once");
-    node.json("va delete After --account BRANCH --yes");
+    node.json("virtual-account delete After --account BRANCH --yes");
 }
 
 #[test]
@@ -151,7 +151,7 @@ fn a_backup_verifies_and_restores() {
     node.agent(testkit::program(), "renew", "moved");
 
     node.json("sync export-request refused.json --account TEST");
-    let refusal = site.refused("central --dir central answer refused.json none.json");
+    let refusal = site.refused("central --dir central respond refused.json none.json");
     let readopt = refusal.split('`').find_map(|part| part.strip_prefix("licraft central ")).unwrap();
     site.json(&format!("central --dir central {readopt} --yes"));
     node.synchronize_by_file("TEST");
@@ -162,7 +162,10 @@ fn a_backup_verifies_and_restores() {
 fn centrals_folder_opens_once_with_all_records_and_its_old_store_is_kept() {
     let site = Site::committed();
     site.shell("mkdir -p central/set-aside/unfinished; echo half > central/set-aside/unfinished/store.redb");
-    shown::compare(&site.shown["central"], Words::Then, |words| site.json(&format!("central --dir central {words}")));
+    shown::compare(&site.shown["central"], Words::Then, |words| {
+        let words = words.replace("account list", "customer list").replace("order list", "order changes");
+        site.json(&format!("central --dir central {words}"))
+    });
     site.json("central --dir central audit verify");
     let kept: Vec<_> = fs::read_dir(site.path("central/set-aside")).unwrap().map(|kept| kept.unwrap().path()).collect();
     assert_eq!(kept.len(), 1, "{kept:?}");
@@ -171,7 +174,7 @@ fn centrals_folder_opens_once_with_all_records_and_its_old_store_is_kept() {
 
     let central = site.central();
     assert!(central.signs_in("seller") && central.signs_in("buyer") && !central.signs_in("nobody"));
-    let refusal = site.refused("central --dir central answer request.json response.json");
+    let refusal = site.refused("central --dir central respond request.json response.json");
     assert!(refusal.contains("an older version of licraft (37524fa) has written the request"), "{refusal}");
 }
 

@@ -58,7 +58,7 @@ pub fn compare(shown: &Value, words: Words, show: impl Fn(&str) -> Value) {
     let mut faults = Vec::new();
     for (command, old) in shown.as_object().unwrap() {
         let rows = |value: &Value| value.as_array().cloned().unwrap_or_else(|| vec![value.clone()]);
-        let (mut old, new) = (rows(old), rows(&show(command)));
+        let (mut old, new) = (rows(old), rows(&show(&command.replace("va list", "virtual-account list"))));
         old.retain(|row| !is_gone(command, row));
         if old.len() != new.len() && !GROWING.iter().any(|list| command.starts_with(list)) {
             faults.push(format!("{command}: {} rows, then {}", old.len(), new.len()));

@@ -225,7 +225,7 @@ impl Running<'_> {
     pub fn synchronize_by_file(&self, account: &str) {
         self.site.shell("rm -f asked.json answered.json");
         self.json(&format!("sync export-request asked.json --account {account}"));
-        self.site.json("central --dir central answer asked.json answered.json");
+        self.site.json("central --dir central respond asked.json answered.json");
         self.json("sync import-response answered.json");
     }
 

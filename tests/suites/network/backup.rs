@@ -60,9 +60,9 @@ fn a_lost_site_continues_from_a_backup_and_the_original_is_refused() {
     let audit = cluster.run(THIRD, &["audit", "verify"]);
     assert!(audit.contains("verified"), "{audit}");
     cluster.start(SECONDARY);
-    let code = cluster.json(THIRD, &["ha", "generate-keys"]);
+    let code = cluster.json(THIRD, &["ha", "invite"]);
     let (code, join) = (text(&code, "code"), text(&code, "joinAddress"));
-    cluster.run(SECONDARY, &["ha", "provision-standby", "--replace", "--yes", "--join", &join, "--code", &code]);
+    cluster.run(SECONDARY, &["ha", "join", "--replace", "--yes", &join, "--code", &code]);
     cluster.run(THIRD, &["ha", "deploy", "--vip", VIP]);
     cluster.held_by(SECONDARY, THIRD);
 

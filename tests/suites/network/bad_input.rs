@@ -13,20 +13,15 @@ fn pairing_refuses_mistakes_and_changes_nothing() {
         let said = cluster.refused(node, args);
         assert!(said.contains(says) && said.contains("Try: "), "no {says:?} in\n{said}");
     };
-    for verb in [
-        &["start"][..],
-        &["stop", "--yes"],
-        &["switchover"],
-        &["generate-keys"],
-        &["promote", "--yes"],
-        &["drill", "--yes"],
-    ] {
+    for verb in
+        [&["start"][..], &["stop", "--yes"], &["switchover"], &["invite"], &["promote", "--yes"], &["drill", "--yes"]]
+    {
         refused(SECONDARY, &[&["ha"], verb].concat(), "this node has no data yet");
     }
-    let made = cluster.json(PRIMARY, &["ha", "generate-keys"]);
+    let made = cluster.json(PRIMARY, &["ha", "invite"]);
     let (code, join) = (text(&made, "code"), text(&made, "joinAddress"));
     let join_with = |node: &str, join: &str, code: &str, says: &str| {
-        refused(node, &["ha", "provision-standby", "--join", join, "--code", code, "--yes"], says);
+        refused(node, &["ha", "join", join, "--code", code, "--yes"], says);
     };
     join_with(SECONDARY, "10.77.0.99:7440", &code, "does not answer");
     join_with(SECONDARY, &join, "open-sesame", "this is not a valid pairing code");
@@ -34,7 +29,7 @@ fn pairing_refuses_mistakes_and_changes_nothing() {
     join_with(SECONDARY, &join, &other, "this node could not join the cluster");
     refused(
         SECONDARY,
-        &["ha", "provision-witness", "--join", &join, "--code", &code],
+        &["ha", "join", "--witness", &join, "--code", &code],
         "the configuration file says that this is a data node",
     );
     join_with(PRIMARY, &join, &code, "this node already has the data of a server");
@@ -42,17 +37,16 @@ fn pairing_refuses_mistakes_and_changes_nothing() {
     assert_eq!(status["nodes"].as_array().unwrap().len(), 1, "{status}");
 
     // The right code works once. A repeat changes nothing.
-    cluster.run(SECONDARY, &["ha", "provision-standby", "--join", &join, "--code", &code, "--yes"]);
-    let again = ["ha", "provision-standby", "--join", &join, "--code", &code, "--replace", "--yes"];
+    cluster.run(SECONDARY, &["ha", "join", &join, "--code", &code, "--yes"]);
+    let again = ["ha", "join", &join, "--code", &code, "--replace", "--yes"];
     assert!(cluster.run_any(SECONDARY, &again).contains("already joined with this code"));
     assert_eq!(cluster.json(SECONDARY, &["ha", "set-aside", "list"]), serde_json::json!([]));
     // A machine that lost its data has a name that the cluster already knows.
     cluster.kill(SECONDARY);
     std::fs::remove_dir_all(cluster.folder(SECONDARY).join("data")).unwrap();
     cluster.start(SECONDARY);
-    let made = cluster.json(PRIMARY, &["ha", "generate-keys"]);
-    let taken = cluster
-        .refused(SECONDARY, &["ha", "provision-standby", "--join", &join, "--code", &text(&made, "code"), "--yes"]);
+    let made = cluster.json(PRIMARY, &["ha", "invite"]);
+    let taken = cluster.refused(SECONDARY, &["ha", "join", &join, "--code", &text(&made, "code"), "--yes"]);
     assert!(taken.contains("the cluster already has a node called secondary-node"), "{taken}");
 }
 

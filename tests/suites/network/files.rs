@@ -17,7 +17,7 @@ impl Vendor {
     }
 
     fn answer(&self, request: &Path, response: &Path) {
-        self.run(&["central", "answer", &path(request), &path(response)]);
+        self.run(&["central", "respond", &path(request), &path(response)]);
     }
 }
 
@@ -28,7 +28,7 @@ fn accounts_work_with_files_only_and_the_active_node_may_change_in_between() {
     let file = |name: &str| dir.path().join(name);
     let vendor = Vendor(file("vendor"));
     vendor.run(&["central", "init", "--name", "Vendor"]);
-    vendor.run(&["central", "account", "create", "Corp", "--virtual-account", "TEST-1"]);
+    vendor.run(&["central", "customer", "create", "Corp", "--virtual-account", "TEST-1"]);
     let entitle = |quantity: &str| {
         let what = ["central", "entitle", "--license", "BASE", "--name", "Base", "--quantity", quantity];
         vendor.run(&[&what[..], &["--smart-account", "Corp", "--virtual-account", "TEST-1"]].concat())
@@ -37,7 +37,8 @@ fn accounts_work_with_files_only_and_the_active_node_may_change_in_between() {
     let root = format!("@{}", path(&vendor.0.join("vendor-root.pem")));
     cluster.run(PRIMARY, &["settings", "set", "vendor-root", &root]);
     let bound = ["--smart-account", "Corp", "--virtual-account", "TEST-1"];
-    let made = vendor.run(&[&["central", "registration", "create", "-o", "json"][..], &bound].concat());
+    vendor.run(&["central", "settings", "set", "public-host", "central.example.com"]);
+    let made = vendor.run(&["central", "invite", "Corp", "-o", "json"]);
     let made: serde_json::Value = serde_json::from_str(&made).unwrap();
     let request = ["account", "request", "TEST-1", "--code", made["code"].as_str().unwrap()];
     cluster.run(PRIMARY, &[&request[..], &bound].concat());

@@ -55,9 +55,9 @@ fn provisioning_can_be_repeated_with_the_same_code() {
     let mut cluster = Cluster::alone();
     cluster.enter(SECONDARY, "");
     cluster.run(SECONDARY, &["init"]);
-    let made = cluster.json(PRIMARY, &["ha", "generate-keys", "--nodes", "1"]);
+    let made = cluster.json(PRIMARY, &["ha", "invite", "--nodes", "1"]);
     let (code, join) = (text(&made, "code"), text(&made, "joinAddress"));
-    let provision = ["ha", "provision-standby", "--join", &join, "--code", &code, "--replace", "--yes"];
+    let provision = ["ha", "join", &join, "--code", &code, "--replace", "--yes"];
     for file in ["set-aside/joining.key.new", "node.json", "raft", "node.pem", "node.json.new", "set-aside/joining.key"]
     {
         killed_at(&mut cluster, SECONDARY, file, &provision);
@@ -117,7 +117,7 @@ fn the_init_of_central_can_be_repeated_and_removes_no_other_key() {
             assert!(!licraft(&init).status.success(), "a finished central is never replaced");
             break;
         }
-        if !licraft(&format!("central account list --dir {nth}")).status.success() {
+        if !licraft(&format!("central customer list --dir {nth}")).status.success() {
             succeeded(&init, licraft(&init));
             repeated += 1;
         }

@@ -85,7 +85,7 @@ impl Farm {
         farm.cluster.licensed();
         let order = format!(
             "central entitle --smart-account Corp --virtual-account TEST-1 --license SOLVER --name Solver --quantity {seats} \
-             --over-use refuse --lease {lease}"
+             --overage refuse --lease {lease}"
         );
         farm.cluster.central(&order.split(' ').collect::<Vec<_>>());
         farm.cluster.run(PRIMARY, &["sync", "now", "--account", "TEST-1"]);

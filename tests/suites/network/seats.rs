@@ -7,7 +7,7 @@ fn seats_stay_with_running_products_through_a_failover() {
     let mut cluster = Cluster::deployed(VIP);
     cluster.licensed();
     let order = "central entitle --smart-account Corp --virtual-account TEST-1 --license BASE --name Base --quantity 2 \
-                 --over-use refuse --lease 15 --borrow 7 --attribute edition=pro";
+                 --overage refuse --lease 15 --borrow 7 --attribute edition=pro";
     cluster.central(&order.split(' ').collect::<Vec<_>>());
     cluster.run(PRIMARY, &["sync", "now", "--account", "TEST-1"]);
     assert!(cluster.run(PRIMARY, &["license", "show", "BASE"]).contains("edition=pro"));
@@ -59,15 +59,15 @@ fn reports_files_and_conversions_survive_a_failover_and_a_new_address() {
     cluster.agent("online", "measure", &["BASE=40"]);
     cluster.agent("online", "report", &[]);
     cluster.agent("online", "request", &["--license", "BASE=3", "--to-file", &request]);
-    cluster.run(SECONDARY, &["instance", "answer", &request]);
+    cluster.run(SECONDARY, &["instance", "respond", &request]);
     assert!(cluster.agent("online", "import", &[&answer]).contains("borrowed until"));
     cluster.agent("offline", "measure", &["BASE=2", "--sn", "2", "--host-name", "offline"]);
     cluster.agent("offline", "report", &["--to-file", &report]);
-    assert!(cluster.ends(PRIMARY, &["report", "upload", &report]).1.contains("name the account"));
-    cluster.run(PRIMARY, &["report", "upload", &report, "--account", "TEST-1"]);
+    assert!(cluster.ends(PRIMARY, &["instance", "respond", &report]).1.contains("name the account"));
+    cluster.run(PRIMARY, &["instance", "respond", &report, "--account", "TEST-1"]);
     cluster.central(&[
         "central",
-        "old-license",
+        "legacy-license",
         "set",
         "--file",
         &request,

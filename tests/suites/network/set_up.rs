@@ -27,10 +27,10 @@ fn one_code_admits_several_nodes_and_stays_valid_after_errors() {
     let mut cluster = Cluster::alone();
     cluster.enter(SECONDARY, "");
     cluster.enter(WITNESS, "");
-    let made = cluster.json(PRIMARY, &["ha", "generate-keys"]);
+    let made = cluster.json(PRIMARY, &["ha", "invite"]);
     assert_eq!(made["nodes"], 2, "two nodes are missing for a normal cluster: {made}");
     let (code, join) = (text(&made, "code"), text(&made, "joinAddress"));
-    let standby = ["ha", "provision-standby", "--join", &join, "--code", &code];
+    let standby = ["ha", "join", &join, "--code", &code];
     let secondary = cluster.host(SECONDARY);
     let refused = |args: &[&str], says: &str| {
         let said = cluster.refused(SECONDARY, args);
@@ -56,7 +56,7 @@ fn one_code_admits_several_nodes_and_stays_valid_after_errors() {
     let _web_server = taken(&secondary, 80);
     cluster.run(SECONDARY, &standby);
     assert!(cluster.run_any(SECONDARY, &standby).contains("already joined with this code"));
-    cluster.run(WITNESS, &["ha", "provision-witness", "--join", &join, "--code", &code]);
+    cluster.run(WITNESS, &["ha", "join", "--witness", &join, "--code", &code]);
     cluster.run(PRIMARY, &["ha", "deploy", "--vip", VIP]);
     cluster.normal();
     cluster.enter(THIRD, "");

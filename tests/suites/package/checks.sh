@@ -56,7 +56,7 @@ runs_central() {
     not host systemctl start licraft-central
     host sh -ec "$(grep -m1 '^licraft central start' docs/tutorial.md) --root-key /root/root-key.pem"
     central_serves central.example.com:9444
-    host licraft central account list
+    host licraft central customer list
     host licraft central backup /var/backups/licraft-central/first
     host licraft central issuing-ca rollover --yes --root-key /root/root-key.pem
     not as_user licraft test -r /var/lib/licraft-central

@@ -68,10 +68,9 @@ def in_help(command, seen):
 
 
 def examples():
-    replaced = re.findall(r'^    \("([a-z -]+)", ', Path("src/app/cli/help/old_names.rs").read_text(), re.MULTILINE)
     seen = set()
-    # No help lists the hidden commands.
-    for command in ["", "man", *replaced]:
+    # No help lists `man`.
+    for command in ["", "man"]:
         yield from (("--help", text) for text in in_help(command, seen))
     for page in [Path("README.md"), *sorted(Path("docs").glob("*.md"))]:
         yield from ((page, text) for text in in_blocks(page.read_text()))

@@ -302,7 +302,8 @@ fn a_client_that_waits_for_events_misses_none_and_learns_nothing_of_others() {
     let own = api.token(&["--account", "TEST"]);
     let events = api.get("/api/v1/events?limit=1000", &own).ok();
     let last = events.as_array().unwrap().last().unwrap()["number"].as_u64().unwrap();
-    let create = |account: &str, name: &str| api.node.run(&["va", "create", "--account", account, name]).success();
+    let create =
+        |account: &str, name: &str| api.node.run(&["virtual-account", "create", "--account", account, name]).success();
     create("OTHER", "A");
     create("OTHER", "B");
     let said = api.get(&format!("/api/v1/events?after={}&wait=1", last + 1), &own).problem(400);
@@ -1112,7 +1113,7 @@ fn certificates_checks_and_events_are_available_by_rest() {
     let heard = std::thread::scope(|scope| {
         let waiting = scope.spawn(|| api.get(&following, &reader).ok());
         api.node.run(&["token", "create", "--account", "TEST"]).success();
-        api.node.run(&["va", "create", "--account", "TEST", "Lab"]).success();
+        api.node.run(&["virtual-account", "create", "--account", "TEST", "Lab"]).success();
         waiting.join().unwrap()
     });
     assert!(newest(&heard) > last, "{heard}");

@@ -7,7 +7,7 @@ fn only_a_system_administrator_erases_a_user() {
     let api = Api::new();
     let version = license::DATA_VERSION;
     api.node.ledger.must(license::Command::UseDataVersion { version });
-    api.node.run(&["seat", "cap", "ENH", "ann", "1", "--account", "TEST"]).success();
+    api.node.run(&["rules", "cap", "ENH", "ann", "1", "--account", "TEST"]).success();
     let [admin, operator] =
         ["system-administrator", "system-operator"].map(|role| api.token(&["--server", "--role", role]));
     let (path, ann) = ("/api/v1/privacy/erase", json!({ "user": "ann" }));

@@ -159,11 +159,11 @@ async fn keeps_served_data(world: &World, advice: &Advice) -> bool {
 }
 
 pub async fn provision(node: &Node, active: &Node) -> Result<()> {
-    let invitation = active.run("ha generate-keys -o json").await?;
-    let role = if node.is_witness() { "witness" } else { "standby" };
+    let invitation = active.run("ha invite -o json").await?;
+    let verb = if node.is_witness() { "join --witness" } else { "join" };
     let address = field(&invitation, "joinAddress")?;
     let code = field(&invitation, "code")?;
-    node.run(&format!("ha provision-{role} --replace --yes --join {address} --code {code}")).await.map(drop)
+    node.run(&format!("ha {verb} --replace --yes {address} --code {code}")).await.map(drop)
 }
 
 /// Recounts the totals, compares the digests of all replicas, and looks for lost writes. Returns whether it could.

@@ -42,7 +42,7 @@ pub async fn check(world: &World, token: &str) -> Result<()> {
         cancelled: job("cancelled", "bob").await?,
         small: [job("first", "ann").await?, job("second", "ann").await?, job("third", "eve").await?],
     };
-    world.need_active().await?.run("seat cap SOLVER ann 1").await?;
+    world.need_active().await?.run("rules cap SOLVER ann 1").await?;
     farm.borrower.wanted.set([1, 0]);
     farm.call(&farm.borrower, Call::Borrow { licenses: counts([1, 0]), days: 1 }, None).await?;
     farm.request(&farm.cancelled, ALL_SOLVERS, NO_LIMIT).await?;

@@ -235,13 +235,14 @@ async fn sell(with_queue: bool) -> Result<String> {
     let central = async |arguments: &str| licraft(&format!("central {arguments} --dir central")).await;
     let customer = "--smart-account Corp --virtual-account Site";
     central("init --name Vendor").await?;
-    central("account create Corp --virtual-account Site").await?;
-    let seat_rules = format!("--over-use refuse --lease {}", SEAT_LEASE.as_secs());
-    let limited = [(COUNTED, "--over-use refuse"), (SEATS, &*seat_rules), (SPARE, "--lease 60")];
+    central("customer create Corp --virtual-account Site").await?;
+    let seat_rules = format!("--overage refuse --lease {}", SEAT_LEASE.as_secs());
+    let limited = [(COUNTED, "--overage refuse"), (SEATS, &*seat_rules), (SPARE, "--lease 60")];
     let queued = [(SOLVER, "--lease 60 --borrow 1"), (MESHER, "--lease 60")];
     for (license, rules) in limited.into_iter().chain(queued.into_iter().filter(|_| with_queue)) {
         let order = format!("--license {0} --name {0} --quantity {1}", license.tag, license.quantity);
         central(&format!("entitle {customer} {order} {rules}")).await?;
     }
-    field(&central(&format!("registration create {customer} -o json")).await?, "code")
+    central(&format!("settings set public-host {CENTRAL}")).await?;
+    field(&central("invite Corp -o json").await?, "code")
 }

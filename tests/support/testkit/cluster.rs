@@ -195,10 +195,10 @@ impl Cluster {
 
     /// As [`Self::join`], with a pairing code from the node `by`.
     pub fn join_by(&self, by: &str, node: &str, options: &[&str]) {
-        let verb = if node == WITNESS { "provision-witness" } else { "provision-standby" };
-        let code = self.json(by, &["ha", "generate-keys"]);
+        let code = self.json(by, &["ha", "invite"]);
         let (code, join) = (text(&code, "code"), text(&code, "joinAddress"));
-        self.run(node, &[&["ha", verb, "--join", &join, "--code", &code, "--yes"][..], options].concat());
+        let role: &[&str] = if node == WITNESS { &["--witness"] } else { &[] };
+        self.run(node, &[&["ha", "join", &join, "--code", &code, "--yes"], role, options].concat());
     }
 
     /// As [`Self::joined`], deployed with the virtual address.
@@ -483,7 +483,7 @@ impl Cluster {
         let own = |args: &[&str]| self.central(args);
         own(&["central", "init", "--name", "Vendor"]);
         let accounts = ["--virtual-account", "TEST-1", "--virtual-account", "TEST"];
-        own(&[&["central", "account", "create", "Corp"][..], &accounts].concat());
+        own(&[&["central", "customer", "create", "Corp"][..], &accounts].concat());
         let to = ["--smart-account", "Corp", "--virtual-account", "TEST-1"];
         for (tag, name, quantity) in entitlements {
             let what = ["central", "entitle", "--license", tag, "--name", name, "--quantity", &quantity.to_string()];
@@ -491,6 +491,8 @@ impl Cluster {
         }
         let host = self.lab.host(CENTRAL);
         let listen = format!("{}:8444", host.address());
+        // An invitation needs it, and may be created before central has started.
+        own(&["central", "settings", "set", "public-host", &listen]);
         let log = File::create(self.dir.path().join("central.log")).unwrap();
         let mut serve = host.command(program());
         serve.args(["central", "serve", "--dir", &dir, "--listen", &listen]).stderr(log);
@@ -519,8 +521,7 @@ impl Cluster {
 
     /// A registration code from the vendor, for a virtual account of the customer.
     pub fn registration_code(&self, virtual_account: &str) -> String {
-        let place = ["--smart-account", "Corp", "--virtual-account", virtual_account, "-o", "json"];
-        let made = self.central(&[&["central", "registration", "create"][..], &place].concat());
+        let made = self.central(&["central", "invite", "Corp", "--virtual-account", virtual_account, "-o", "json"]);
         text(&serde_json::from_str(&made).unwrap(), "code")
     }
 

@@ -34,7 +34,7 @@ pub struct Finality {
 #[derive(clap::Args, Debug)]
 pub struct End {
     /// Last day of the term (YYYY-MM-DD, UTC), or the time at which it ends, such as 2028-12-31T17:00-08:00.
-    #[arg(long, alias = "term-end", value_name = "DATE", value_parser = last_day)]
+    #[arg(long, value_name = "DATE", value_parser = last_day)]
     pub last_day: Option<Day>,
     /// Length of the term in days, including the first day.
     #[arg(long, value_name = "N", conflicts_with = "last_day")]

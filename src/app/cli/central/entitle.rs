@@ -97,7 +97,7 @@ impl LicenseArgs {
 pub(super) struct PolicyArgs {
     /// Overage policy, for requests beyond the purchased quantity: allow (initial value), refuse, or a percentage to
     /// tolerate, such as 10%.
-    #[arg(long = "overage", alias = "over-use", value_name = "RULE", help_heading = "Policy")]
+    #[arg(long = "overage", value_name = "RULE", help_heading = "Policy")]
     over_use: Option<OverUse>,
     /// Grace period for a late payment: 0 to 365, or default (90, or 30 for a monthly subscription).
     #[arg(long, value_name = "DAYS", help_heading = "Policy")]

@@ -167,7 +167,7 @@ async fn stop_ended(dir: &Path, days: u32, yes: &Yes, format: Format) -> Result<
     done(format, AdminReply::Done(format!("Stopped hosting {all}. Central keeps the customers and their orders.")))
 }
 
-pub async fn state(dir: &Path) -> Result<Hosting, CliError> {
+async fn state(dir: &Path) -> Result<Hosting, CliError> {
     let Reply::Hosting(hosting) = send(dir, HostingRequest::Show.into()).await? else { return Err(unexpected()) };
     Ok(hosting)
 }

@@ -5,6 +5,7 @@ use super::super::error::CliError;
 use super::super::output::{Format, Row, cell, print_one, put, time};
 use super::{send, unexpected};
 use central::admin::{INVITATION_DAYS, InvitationRequest, Invited, NewInvitation, Reply, Site};
+use documents::Invitation;
 use std::path::Path;
 
 /// Create an invitation, with which a customer connects one server. A first sale already prints one.
@@ -55,8 +56,10 @@ pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError>
         put(&text(&invited));
         return Ok(());
     }
+    let code = invited.invitation.parse::<Invitation>().map_err(|_| unexpected())?.code;
     let row = Row::new()
         .with("invitation", cell(invited.invitation))
+        .json_only("code", cell(code.to_string()))
         .json_only("id", cell(invited.id))
         .json_only("smartAccount", cell(invited.smart_account))
         .json_only("virtualAccount", cell(invited.virtual_account))

@@ -35,9 +35,7 @@ pub struct Args {
 #[derive(Subcommand, Debug)]
 enum Verb {
     /// Create an order, which adds to the customer's existing licenses.
-    #[command(
-        alias = "create",
-        after_help = "Examples:
+    #[command(after_help = "Examples:
   licraft central order add --smart-account Example --virtual-account Default \\
       --license LIC_TRIAL --quantity 5 --days 14
   licraft central order add --smart-account Example --virtual-account Default \\
@@ -54,8 +52,7 @@ is new to the catalog:
   `licraft central entitle` instead.
 - When the last order expires, its options stay through the grace period, and its restrictions stay until the next
   order starts. A maintenance date survives an expiry, but not a cancellation.
-- A name, export control and substitution outlast the order."
-    )]
+- A name, export control and substitution outlast the order.")]
     Add(Box<AddArgs>),
     /// Renew an order. The renewal starts when the order, or its latest renewal, expires.
     #[command(group(ArgGroup::new("length").args(["last_day", "days", "months", "years"]).required(true)), after_help = "Examples:
@@ -133,13 +130,6 @@ Past days do not change. A new quantity replaces the changes that were scheduled
         /// Id or reference of the order.
         order: String,
     },
-    /// List the orders, newest first.
-    #[command(after_help = "Examples:
-  licraft central order list --smart-account Example
-
-For the orders as JSON or plain text, use `licraft central order book`. With -o json or -o plain, this command prints
-the same as `licraft central order changes`, so that existing scripts keep working.")]
-    List(Filter),
     /// List all changes of purchased licenses, newest first: time, user, and the values before and after.
     #[command(after_help = "Examples:
   licraft central order changes --smart-account Example --virtual-account Default --license LIC_BASE")]
@@ -188,7 +178,7 @@ struct AddArgs {
     #[arg(long, value_name = "N")]
     quantity: Option<u64>,
     /// First day of the term (YYYY-MM-DD, UTC). Default: now. Without a last day or a length, it is perpetual.
-    #[arg(long, alias = "term-start", value_name = "DATE")]
+    #[arg(long, value_name = "DATE")]
     first_day: Option<Moment>,
     #[command(flatten)]
     end: End,
@@ -272,8 +262,7 @@ pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError>
             return Ok(());
         }
         Verb::Book { filter, before } => return book(dir, filter, before, format).await,
-        Verb::List(filter) if format == Format::Table => return book(dir, filter, None, format).await,
-        Verb::List(filter) | Verb::Changes(filter) => {
+        Verb::Changes(filter) => {
             let Filter { smart_account, virtual_account, license: tag, limit } = filter;
             return list(format, ask(dir, AdminRequest::Orders { smart_account, virtual_account, tag, limit }).await?);
         }

@@ -2,6 +2,7 @@
 
 use super::super::console::errln;
 use super::super::error::CliError;
+use super::super::files;
 use super::super::output::put;
 use super::service::{has_service, start_service};
 use super::{DEFAULT_DIR, ServeArgs, ask, ask_any, caller, failed, nobody_serves, open, send, serve, unexpected};
@@ -53,7 +54,9 @@ pub async fn run(dir: &Path, args: Args) -> Result<(), CliError> {
         let listen = args.listen.unwrap_or((Ipv6Addr::UNSPECIFIED, DEFAULT_PORT).into());
         return serve(dir, ServeArgs { listen, hosts: Vec::new(), metrics: None, shows_public_url: true }).await;
     }
-    put(&banner(&public_url(dir).await?, &pki::ca::fingerprint(&super::vendor_string::root(dir)?)));
+    let file = Keys::root_file(dir);
+    let root = files::certificates(&file)?.pop().ok_or_else(|| files::unusable(&file, "it has no certificate"))?;
+    put(&banner(&public_url(dir).await?, &pki::ca::fingerprint(&root)));
     put(&next_steps(dir).await?);
     Ok(())
 }

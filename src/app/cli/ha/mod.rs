@@ -50,17 +50,12 @@ enum Verb {
     SetAside(set_aside::Args),
     Drill(drill::Args),
     Upgrade(upgrade::Args),
-    GenerateKeys(keys::Args),
-    ProvisionStandby(provision::ProvisionArgs),
-    ProvisionWitness(provision::ProvisionArgs),
 }
 
 pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
     match args.verb {
-        Verb::Invite(args) | Verb::GenerateKeys(args) => keys::run(&args, context).await,
+        Verb::Invite(args) => keys::run(&args, context).await,
         Verb::Join(args) => provision::run(args, context).await,
-        Verb::ProvisionStandby(args) => provision::run(args.into_join(false), context).await,
-        Verb::ProvisionWitness(args) => provision::run(args.into_join(true), context).await,
         Verb::Deploy(args) => deploy::run(args, context).await,
         Verb::Status(_) => status::run(context).await,
         Verb::Stop(args) => power::stop(args, context).await,

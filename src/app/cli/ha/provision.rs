@@ -1,4 +1,4 @@
-//! `licraft ha join`, and its old forms `provision-standby` and `provision-witness`.
+//! `licraft ha join`.
 
 use super::super::Context;
 use super::super::error::CliError;
@@ -17,28 +17,6 @@ pub struct JoinArgs {
     /// Join as the witness, which votes but serves no licenses. Default: join as the standby.
     #[arg(long)]
     witness: bool,
-    #[command(flatten)]
-    options: Options,
-}
-
-/// On a new node: join a cluster with a pairing code.
-#[derive(clap::Args, Debug)]
-pub struct ProvisionArgs {
-    /// Address to join, as `licraft ha invite` printed it.
-    #[arg(long, value_name = "ADDR")]
-    join: String,
-    #[command(flatten)]
-    options: Options,
-}
-
-impl ProvisionArgs {
-    pub fn into_join(self, witness: bool) -> JoinArgs {
-        JoinArgs { address: self.join, witness, options: self.options }
-    }
-}
-
-#[derive(clap::Args, Debug)]
-struct Options {
     /// Pairing code from `licraft ha invite`; `-` reads it from standard input. Default: prompt on the terminal.
     #[arg(long, value_name = "CODE", env = "LICRAFT_PAIRING_CODE", hide_env_values = true, default_value = "")]
     code: String,
@@ -54,17 +32,17 @@ struct Options {
 }
 
 pub async fn run(args: JoinArgs, context: &Context) -> Result<ExitCode, CliError> {
-    let JoinArgs { address, witness, options } = args;
-    if options.replace {
-        options.yes.confirm("This sets the data on this node aside. Continue?")?;
+    let JoinArgs { address, witness, code, name, replace, yes } = args;
+    if replace {
+        yes.confirm("This sets the data on this node aside. Continue?")?;
     }
-    let code = match options.code.as_str() {
+    let code = match code.as_str() {
         "" if is_interactive() => ask_secret("Pairing code: ")?.trim().to_owned(),
         "" => return Err(CliError::usage("the pairing code is missing: use --code or LICRAFT_PAIRING_CODE")),
-        _ => secret(options.code)?,
+        _ => secret(code)?,
     };
-    let name = options.name.unwrap_or_default();
-    let request = ProvisionRequest { join: address, code, witness, replace: options.replace, name };
+    let name = name.unwrap_or_default();
+    let request = ProvisionRequest { join: address, code, witness, replace, name };
     context.operate("joining", request, ClusterClient::provision).await?;
     let role = if witness { "witness" } else { "standby" };
     let next = "If the cluster is deployed, it adds this node automatically. If not, run\n\

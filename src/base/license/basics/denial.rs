@@ -82,7 +82,7 @@ pub enum Cause {
 impl fmt::Display for Cause {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::Reserved => "others are reserved for a label; ask an administrator (`licraft seat rules`)",
+            Self::Reserved => "others are reserved for a label; ask an administrator (`licraft rules list`)",
             Self::HeldAfterTransfer => {
                 "products of another virtual account still hold them after a transfer; release or free them there"
             }

@@ -167,7 +167,7 @@ impl RefusedLicense {
         match reason {
             Denial::Unavailable { free, cause: Cause::Reserved } if has_rule => format!(
                 "Too few of \"{tag}\" are free (requested: {count}, free: {free}): others are reserved; ask an \
-                 administrator (`licraft seat rules`)."
+                 administrator (`licraft rules list`)."
             ),
             Denial::UserCapped { cap } if has_rule => {
                 let advice = if count > cap { "ask" } else { "wait until some are given back, or ask" };

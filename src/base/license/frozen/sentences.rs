@@ -1,7 +1,7 @@
 //! The sentences in which data versions 1 to 10 store their events and alerts.
 
 use crate::alerts::{Alert, AlertKey, AlertKind, warning};
-use crate::basics::{MAX_MESSAGE, Millis, Reason, Refusal, RefusedLicense, inputs};
+use crate::basics::{Cause, Denial, MAX_MESSAGE, Millis, Reason, Refusal, RefusedLicense, inputs};
 use crate::history::Severity;
 use crate::messages::{
     AlertValues, CopyEffect, EventValues, Grace, GroupEntry, Host, LicenseCount, Product, SeatEnding, Spelling,
@@ -248,10 +248,22 @@ pub fn event(state: &State, values: &EventValues) -> String {
 fn denial_message(state: &State, product: &Product, denial: &RefusedLicense, rule: Option<&str>) -> String {
     let host = &product.host;
     if !state.has_allocation() {
-        return format!("{host} did not receive a license. {denial}");
+        return format!("{host} did not receive a license. {}", denial_reason(denial, None));
     }
     let user = product.user.get().map(|user| format!(" (user {user})")).unwrap_or_default();
-    format!("{host}{user} did not receive a license. {}", denial.with_rule(rule))
+    format!("{host}{user} did not receive a license. {}", denial_reason(denial, rule))
+}
+
+/// Today's sentence about a reservation names another command.
+fn denial_reason(denial: &RefusedLicense, rule: Option<&str>) -> String {
+    let RefusedLicense { tag, count, reason: Denial::Unavailable { free, cause: Cause::Reserved } } = denial else {
+        return denial.with_rule(rule);
+    };
+    let (purpose, rule) = rule.map_or((" for a label", String::new()), |rule| ("", format!(" Rule: {rule}.")));
+    format!(
+        "Too few of \"{tag}\" are free (requested: {count}, free: {free}): others are reserved{purpose}; ask an \
+         administrator (`licraft seat rules`).{rule}"
+    )
 }
 
 fn members(verb: &str, first: &[GroupEntry], count: u64) -> String {

@@ -67,12 +67,8 @@ impl Site {
 
     /// "License the first product".
     pub fn connect(&mut self) {
-        let names = "--smart-account Example --virtual-account Default";
-        let code = text(&self.json(&format!("central registration create {names}")), "code");
-        let string = self.run(&format!("central vendor-string --url https://{}", self.address(0)));
-        self.run(&format!("vendor add {string}"));
-        self.run(&format!("account request Default {names} --code {code}"));
-        self.run("account approve Default");
+        let invitation = text(&self.json("central invite Example"), "invitation");
+        self.run(&format!("connect {invitation}"));
         self.connection = text(&self.json("token create"), "connection");
     }
 

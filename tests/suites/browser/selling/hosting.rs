@@ -112,7 +112,7 @@ fn a_website_hosts_a_trial_and_each_change_reaches_the_cluster() {
     lab.run(PRIMARY, &["token", "revoke", &tokens[0]["id"].to_string(), "--yes"]);
     let replaced = website.host();
     assert!(replaced["hosted"]["connection"].as_str().is_some_and(|new| new != connection), "{replaced}");
-    hosts_by_the_released_command(&lab);
+    resumes_an_interrupted_setup(&lab);
 
     let key = std::fs::read_to_string(lab.path("hosting.pem")).unwrap();
     let key_line = key.lines().skip_while(|line| !line.contains("PRIVATE KEY")).nth(1).unwrap();
@@ -134,20 +134,20 @@ fn survives_an_outage(lab: &Lab, website: &Api) {
     assert_eq!(central(lab, "server events -o plain").matches("hosting-failed").count(), 1);
 }
 
-fn hosts_by_the_released_command(lab: &Lab) {
+fn resumes_an_interrupted_setup(lab: &Lab) {
     let sell = |quantity: u64| {
         central(lab, &format!("subscription set SUB-2 --customer South --item STUDIO={quantity} --perpetual"))
     };
     sell(2);
-    let host = || central(lab, &format!("host --smart-account South --socket {}", lab.socket(PRIMARY).display()));
+    let host = || central(lab, "hosting add South");
     // The first run stops half way.
     lab.run(PRIMARY, &["settings", "set", "central-url", ""]);
     let said = host();
     assert!(said.contains("repeat this command"), "{said}");
     lab.run(PRIMARY, &["settings", "set", "central-url", &lab.at_central("")]);
     let said = host();
-    assert!(said.starts_with("Account South serves"), "{said}");
-    register(lab, "south", said.lines().find(|line| line.starts_with("LICRAFT_TOKEN=")).unwrap());
+    assert!(said.starts_with("Your cluster serves South/"), "{said}");
+    register(lab, "south", &format!("{} licraft agent register", said.lines().nth(1).unwrap()));
     assert!(lab.run(PRIMARY, &["sync", "schedule", "--account", "South"]).contains("daily"));
     sell(4);
     until_delivered(lab);

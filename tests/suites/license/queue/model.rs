@@ -110,7 +110,7 @@ impl Run {
         }
     }
 
-    /// What `seat explain` says about the request of a product that has and awaits nothing.
+    /// What `rules explain` says about the request of a product that has and awaits nothing.
     fn explained(&self, n: usize, wanted: Counts, how: How) -> Option<(usize, Option<Denial>)> {
         let Product { user, label, wanted: before, .. } = self.site.products[n];
         let license = (0..LICENSES).find(|license| wanted[*license] > 0).filter(|_| before == [0; LICENSES])?;

@@ -5,6 +5,8 @@ use super::release::follow;
 use super::rig::{ALL, cluster_of};
 use super::says;
 use rustix::process::{Pid, Signal, kill_process};
+use rustls_pki_types::CertificateDer;
+use rustls_pki_types::pem::PemObject;
 use serde_json::Value;
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -102,11 +104,12 @@ impl Site {
     fn add_acme(&mut self) {
         let listen = format!("{}:8445", self.cluster.host(CENTRAL).address());
         self.central(ACME, "init --name Acme");
-        self.central(ACME, "account create Corp --virtual-account TEST-1");
+        self.central(ACME, "customer create Corp --virtual-account TEST-1");
         self.central(ACME, &format!("entitle {CUSTOMER} --license BASE --name Base --quantity 50"));
-        let create = format!("registration create {CUSTOMER}");
-        let printed = succeeded(&create, self.central_command(ACME, &create).output().unwrap());
-        let string = text(&self.central(ACME, &format!("vendor-string --url https://{listen}")), "vendorString");
+        self.central(ACME, &format!("settings set public-host {listen}"));
+        let code = text(&self.central(ACME, "invite Corp"), "code");
+        let root = CertificateDer::from_pem_file(self.root(ACME)).unwrap();
+        let string = documents::VendorString::new(&format!("https://{listen}"), &root);
         let mut serve = self.central_command(ACME, &format!("serve --listen {listen}"));
         self.cluster.spawn(ACME, serve.stderr(Stdio::null()));
 
@@ -128,7 +131,8 @@ impl Site {
         let request = format!("account request Tools {CUSTOMER}");
         says(&self.refused(&request), &["several vendors", "--vendor"]);
         says(&self.refused(&format!("account request TEST-1 {CUSTOMER} --vendor acme")), &["another account name"]);
-        let variables = printed.split_whitespace().filter_map(|word| word.split_once('='));
+        let vendor = format!("sha256:{}", documents::Digest::of(&root));
+        let variables = [("LICRAFT_REGISTRATION_CODE", code), ("LICRAFT_REGISTRATION_VENDOR", vendor)];
         succeeded(&request, self.cluster.command(self.node, &words(&request)).envs(variables).output().unwrap());
         self.run("account approve Tools");
         until("the registration", || self.json("account show Tools")["status"] == "active");

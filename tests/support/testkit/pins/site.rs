@@ -4,6 +4,7 @@
 use crate::clock::ShiftedClock;
 use crate::cluster::kill_with_node;
 use crate::wait::{PATIENCE, gone, poll};
+use documents::Invitation;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -132,6 +133,7 @@ impl Site {
     /// Runs each line. `#` starts a comment. A line is one of these:
     ///
     /// - `[NAME =] [@NODE] COMMAND`: it must succeed. Its JSON becomes `$NAME`. The node is the primary by default.
+    /// - `NAME = code-of INVITATION`: its registration code, which `central invite` of 0.7.0 does not print.
     /// - `any [@NODE] COMMAND`: it may end with any code.
     /// - `until MEMBER=VALUE [@NODE] COMMAND`: repeats it until its JSON has this value.
     /// - `start NAME…`, `stop NAME…`: nodes, or `central`.
@@ -173,11 +175,14 @@ impl Site {
                 ["readopt", account] => self.readopt(account),
                 ["carry", account, name] => self.play(&format!(
                     "sync export-request {name}.request --account {account}
-                     central answer {name}.request {name}.response
+                     central respond {name}.request {name}.response
                      sync import-response {name}.response"
                 )),
                 ["any", ref command @ ..] => drop(self.attempt(&command.join(" "))),
                 ["until", wanted, ref command @ ..] => self.until(wanted, &command.join(" ")),
+                [name, "=", "code-of", invitation] => {
+                    self.values[name] = invitation.parse::<Invitation>().unwrap().code.to_string().into();
+                }
                 [name, "=", ref command @ ..] => self.values[name] = self.json(&command.join(" ")),
                 _ => drop(self.json(&line)),
             }
@@ -209,7 +214,7 @@ impl Site {
     fn readopt(&mut self, account: &str) {
         let file = format!("run/{}", rand::random::<u32>());
         self.json(&format!("sync export-request {file}.request --account {account}"));
-        let refusal = self.attempt(&format!("central answer {file}.request {file}.response")).1.unwrap();
+        let refusal = self.attempt(&format!("central respond {file}.request {file}.response")).1.unwrap();
         self.json(&format!("{} --yes", refusal.split('`').nth(1).unwrap().trim_start_matches("licraft ")));
     }
 
