@@ -13,6 +13,7 @@ mod legacy;
 mod listing;
 mod messages;
 mod pages;
+mod parts;
 mod product;
 mod raft_grpc;
 mod replicas;

@@ -164,3 +164,24 @@ pub use tokens::{
     TokenBinding, TokenRejection,
 };
 pub use version::DATA_VERSION;
+
+/// Only for `tests/suites/license/parts`.
+#[doc(hidden)]
+pub mod internals {
+    pub use crate::allocation::differences;
+    pub use crate::basics::inputs::{cut, day, name};
+    pub use crate::demand::{Demands, Stage};
+    pub use crate::history::changed_value;
+    pub use crate::pools::usage_days::{pack, unpack};
+    pub use crate::privacy::Eraser;
+    pub use crate::products::check_certificate;
+    pub use crate::terms::normal;
+
+    use crate::state::Apply;
+    use crate::{AccountId, Changes, IdCertificate, Millis, RevocationReason, State};
+
+    /// Revokes a certificate without a product, because a full revocation list would need a million of them.
+    pub fn supersede(state: &mut State, account: AccountId, certificate: &IdCertificate, now: Millis) {
+        Apply::new(state, &mut Changes::new(), "test", now).revoke(account, certificate, RevocationReason::Superseded);
+    }
+}

@@ -9,13 +9,13 @@ use std::time::{Duration, Instant};
 pub(super) const SILENCE: Duration = Duration::from_secs(2);
 /// The timeout for the first connection to one of several addresses, beside two round trips. A server that is farther
 /// away gets [`SILENCE`] in the next pass.
-const FIRST_TRY: Duration = Duration::from_millis(400);
+pub(super) const FIRST_TRY: Duration = Duration::from_millis(400);
 /// A company's firewall drops packets silently. After this time, its proxy can still respond before the user is told of
 /// an outage.
 const BEFORE_PROXY: Duration = Duration::from_millis(900);
 /// How often the agent tries to reach a host that has just fallen silent, beside two round trips. TCP alone would try
 /// once a second, and miss the moment at which another node takes the address.
-const RECONNECT_EVERY: Duration = Duration::from_millis(50);
+pub(super) const RECONNECT_EVERY: Duration = Duration::from_millis(50);
 /// A takeover ends within this time. After that, the round trip itself may have changed.
 const TAKEOVER: Duration = Duration::from_secs(15);
 
@@ -30,7 +30,7 @@ pub(super) struct Patience {
 impl Patience {
     pub const FULL: Self = Self::once(SILENCE);
 
-    const fn once(total: Duration) -> Self {
+    pub const fn once(total: Duration) -> Self {
         Self { total, each: total }
     }
 }
@@ -100,30 +100,6 @@ impl Experience {
                 Patience::once(SILENCE.min(FIRST_TRY + 2 * round_trip))
             }
             _ => Patience::FULL,
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn silent_addresses_are_probed_briefly_until_none_answers() {
-        let all = ["vip", "node"].map(str::to_owned);
-        let mut experience = Experience::default();
-        assert_eq!(experience.patience("vip", &all[..1]), Patience::FULL);
-        assert_eq!(experience.patience("vip", &all), Patience::once(FIRST_TRY));
-        experience.note_silence("vip");
-        assert_eq!(experience.patience("vip", &all), Patience::FULL, "it may only be far away");
-
-        experience.note_service("vip", Duration::ZERO);
-        experience.note_silence("vip");
-        assert_eq!(experience.patience("vip", &all), Patience::once(RECONNECT_EVERY));
-        experience.note_silence("node");
-        for _attempt in 0..2 {
-            assert_eq!(experience.patience("vip", &all), Patience { total: SILENCE, each: RECONNECT_EVERY });
-            experience.note_silence("vip");
         }
     }
 }

@@ -17,7 +17,7 @@ use zeroize::Zeroizing;
 const OTHER_ACTORS: [&str; 5] = ["admin ", "api client ", "instance ", "node ", "uid "];
 
 /// Unlike a local name, a name from the directory may have spaces, unless it then reads as another actor.
-fn check_directory_name(name: &str) -> Result<(), AdminError> {
+pub fn check_directory_name(name: &str) -> Result<(), AdminError> {
     let look = input::name::look(name);
     if OTHER_ACTORS.iter().any(|start| look.starts_with(start)) || look.contains(" via ") {
         let message =
@@ -195,18 +195,5 @@ impl Service {
             }
         }
         Ok(self.upkeep(Command::EndSessions { name: user.name.clone() }).await?)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_login_name_may_have_spaces_but_not_pose_as_another_actor() {
-        check_directory_name("ann van lee").unwrap();
-        for name in ["", "ann\tlee", "uid 0", "api  client 7", "ann via primary"] {
-            assert!(check_directory_name(name).is_err(), "{name}");
-        }
     }
 }

@@ -36,3 +36,14 @@ pub use services::{
 };
 pub use sync_control::{Imported, SyncControl};
 pub use view::View;
+
+/// Only for `tests/suites/parts`.
+#[doc(hidden)]
+pub mod internals {
+    pub use crate::caller::request_id;
+    pub use crate::directory::check_directory_name;
+    pub use crate::jobs::denials::wanted;
+    pub use crate::jobs::notices::period;
+    pub use crate::services::doctor::{build, compare, proofs, totals};
+    pub use crate::services::invitations::account::{LONGEST_NAME, local_name};
+}

@@ -116,6 +116,14 @@ done! {
     SessionsEnded "sessions-ended" "All your other sessions have ended.",
 }
 
+const _: () = {
+    let mut row = 0;
+    while row < Done::ALL.len() {
+        assert!(Done::ALL[row].0 as usize == row, "a variant is the index of its row");
+        row += 1;
+    }
+};
+
 impl Done {
     /// The sentence for the page with this URL.
     pub fn read(uri: &Uri) -> Option<&'static str> {
@@ -222,18 +230,5 @@ impl Confirm {
             self.fields.into_iter().map(|(name, value)| hidden(name, value)).chain(reason),
         );
         Ok(self.shell.form(self.says.iter().fold(form.cancel(&self.back), |form, text| form.says(text))).page())
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_known_words_in_the_url_are_shown_as_messages() {
-        let uri: Uri = "/users?done=user-deleted".parse().unwrap();
-        assert_eq!(Done::read(&uri), Some("User deleted."));
-        assert_eq!(Done::read(&"/users?done=You+won".parse().unwrap()), None);
-        assert!(Done::ALL.iter().all(|(done, word, _)| done.word() == *word));
     }
 }

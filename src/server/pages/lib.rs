@@ -116,3 +116,17 @@ pub fn router(context: PagesContext) -> Router {
         .route("/readyz", get(guard::ready));
     shield::protected(pages).with_state(app)
 }
+
+/// Only for `tests/suites/parts`.
+#[doc(hidden)]
+pub mod internals {
+    pub use crate::act::Done;
+    pub use crate::nav::{Access, groups, start, tabs};
+    pub use crate::viewer::Viewer;
+    pub use crate::views::drawing::Timeline;
+    pub use crate::views::licenses::labels;
+    pub use crate::views::network::mask;
+    pub use crate::views::security::pending;
+    pub use crate::views::usage::{HEIGHT, UsageChart, height, round_up, short_number, span};
+    pub use crate::work::{Stage, Work};
+}

@@ -57,35 +57,3 @@ impl Work {
         self.waiting.lock().take_if(|(waiting, ..)| waiting == user);
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// The result after all tasks that are ready have run.
-    async fn result(work: &Work) -> Option<String> {
-        tokio::time::sleep(Duration::from_millis(5)).await;
-        work.result.lock().clone().and_then(|(_, stage)| if let Stage::Done(said) = stage { Some(said) } else { None })
-    }
-
-    #[tokio::test]
-    async fn an_action_starts_once_with_the_page_of_its_user_or_without_a_page() {
-        let work = Arc::<Work>::default();
-        let begin = |name: &str, seconds, said: &'static str| {
-            work.begin("ann", name.into(), Duration::from_secs(seconds), async move { Ok(said.to_owned()) })
-        };
-        begin("drill", 3_600, "first").unwrap();
-        begin("drill", 0, "a double click").unwrap();
-        begin("stop", 0, "another").unwrap_err();
-        work.page_loaded("bea");
-        assert_eq!(result(&work).await, None);
-        work.page_loaded("ann");
-        assert_eq!(result(&work).await.unwrap(), "first");
-        for said in ["without scripts", "and again"] {
-            begin("drill", 0, said).unwrap();
-            let ended = async { while result(&work).await.is_none() {} };
-            tokio::time::timeout(Duration::from_secs(60), ended).await.unwrap();
-            assert_eq!(result(&work).await.unwrap(), said);
-        }
-    }
-}

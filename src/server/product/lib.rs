@@ -51,3 +51,10 @@ pub const ID_CERTIFICATE_DAYS: u64 = 365;
 pub fn token_hash(token: &str) -> license::Digest32 {
     pki::sha256(token.as_bytes())
 }
+
+/// Only for `tests/suites/parts`.
+#[doc(hidden)]
+pub mod internals {
+    pub use crate::queue::{FRONT, Pace};
+    pub use crate::request::{Numbered, numbered, payload};
+}

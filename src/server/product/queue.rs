@@ -14,7 +14,7 @@ use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 /// How many ranks are the front.
-const FRONT: u64 = 16;
+pub const FRONT: u64 = 16;
 /// How long a request stays open. Agents give up a connection after two seconds of silence.
 const HOLD: Duration = Duration::from_secs(1);
 /// The shortest and the longest pause in milliseconds for each rank before a waiter. The first bounds the requests of
@@ -32,14 +32,14 @@ const UNUSED: Duration = Duration::from_secs(120);
 
 /// What a waiter was told last. Each holder of a seat has one, so it is small.
 #[derive(Clone, Copy, Default)]
-pub(super) struct Pace {
+pub struct Pace {
     rank: u16,
     pause_ms: u16,
 }
 
 impl Pace {
     /// The next pause: half of the time until the turn, at the speed of the last pause.
-    pub(super) fn pause_ms(&mut self, rank: u64, longest: u64) -> u64 {
+    pub fn pause_ms(&mut self, rank: u64, longest: u64) -> u64 {
         let (moved, last) = (u64::from(self.rank).saturating_sub(rank), u64::from(self.pause_ms));
         let half_way = (last * rank / 2).checked_div(moved).unwrap_or(u64::MAX);
         let pause = half_way.min(last * 2).clamp(rank * FASTEST, rank * SLOWEST).min(longest);
@@ -147,34 +147,5 @@ impl Service {
             Rank::DueIn(time) => u64::try_from(time.as_millis() + 1).unwrap_or(u64::MAX).min(UNRANKED_PAUSE_MS),
         };
         Some(Waiting { place, pause_ms })
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_waiter_is_at_the_front_before_its_turn_at_any_steady_speed() {
-        for ms_per_place in [5, 20, 99, 1_000] {
-            for first in [FRONT + 1, 200, 10_000] {
-                let (mut pace, mut now, mut place) = (Pace::default(), 0, first);
-                while place > FRONT {
-                    now += pace.pause_ms(place, 60_000);
-                    place = first.saturating_sub(now / ms_per_place);
-                }
-                assert!(place > 0, "late from place {first}, at {ms_per_place} ms for each");
-            }
-        }
-    }
-
-    #[test]
-    fn pauses_grow_while_the_queue_stands_still_and_keep_the_place() {
-        let pauses = |place| {
-            let mut pace = Pace::default();
-            [(); 7].map(|()| pace.pause_ms(place, 20_000))
-        };
-        assert_eq!(pauses(50), [200, 400, 800, 1_600, 3_200, 5_000, 5_000]);
-        assert_eq!(pauses(10_000), [20_000; 7]);
     }
 }

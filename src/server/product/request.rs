@@ -85,7 +85,7 @@ pub(super) struct Registration {
 
 /// The content of a numbered request.
 #[derive(Debug)]
-pub(super) struct Numbered {
+pub struct Numbered {
     pub number: u64,
     /// A digest that must be equal in a repeated request. It covers everything except time, nonce and signature.
     pub digest: Digest32,
@@ -94,7 +94,7 @@ pub(super) struct Numbered {
 }
 
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Asked {
+pub enum Asked {
     Authorize(Vec<(String, u64)>),
     RenewAuthorization,
     RenewId { key: PublicKey },
@@ -102,7 +102,7 @@ pub(super) enum Asked {
 }
 
 /// Parses a payload as JSON, and checks the members that all requests have.
-pub(super) fn payload(bytes: &[u8]) -> Result<RequestPayload, Problem> {
+pub fn payload(bytes: &[u8]) -> Result<RequestPayload, Problem> {
     #[derive(Deserialize)]
     struct Version {
         protocol: u32,
@@ -279,7 +279,7 @@ fn device(device: DeviceMember) -> Device {
 }
 
 /// Parses a numbered request with a verified signature.
-pub(super) fn numbered(mut payload: RequestPayload) -> Result<Numbered, Problem> {
+pub fn numbered(mut payload: RequestPayload) -> Result<Numbered, Problem> {
     let kind = payload.kind;
     let asked = match kind {
         RequestType::Register | RequestType::Report | RequestType::Time => {
@@ -409,46 +409,4 @@ fn unsupported(protocol: u32) -> Problem {
         Code::UnsupportedProtocol,
         format!("the request speaks protocol {protocol}; this server speaks {PROTOCOL} only"),
     )
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn read(json: &str) -> Result<Numbered, Problem> {
-        numbered(payload(json.as_bytes())?)
-    }
-
-    #[test]
-    fn the_digest_does_not_depend_on_order_time_or_nonce() {
-        let a = r#"{"type":"authorize","protocol":1,"nonce":"0123456789abcdef","time":5,"number":7,
-                    "licenses":[{"tag":"a","count":1},{"tag":"b","count":2}]}"#;
-        let b = r#"{"protocol":1,"nonce":"fedcba9876543210","time":6,"type":"authorize","number":7,
-                    "licenses":[{"tag":"b","count":2},{"tag":"a","count":1}]}"#;
-        let c = b.replace("\"count\":2", "\"count\":3");
-        assert_eq!(read(a).unwrap().digest, read(b).unwrap().digest);
-        assert_ne!(read(a).unwrap().digest, read(&c).unwrap().digest);
-    }
-
-    #[test]
-    fn errors_name_the_member_that_is_wrong() {
-        let common = r#""protocol":1,"nonce":"0123456789abcdef","time":5"#;
-        for (members, expected) in [
-            (r#""type":"authorize","number":1"#, "needs licenses"),
-            (r#""type":"authorize","licenses":[]"#, "needs number"),
-            (r#""type":"authorize","licences":[]"#, "needs licenses"),
-            (r#""type":"deregister","number":0"#, "starts at 1"),
-            (r#""type":"deregister","number":9007199254740992"#, "at most 9007199254740991"),
-            (r#""type":"renew-id","number":1,"csr":"AA==""#, "PKCS#10"),
-            (r#""type":"renew-id","number":1,"csr":"@""#, "base64"),
-            (r#""type":"authorize","number":1,"licenses":[{"tag":"a","count":1},{"tag":"a","count":2}]"#, "twice"),
-            (r#""type":"authorize","number":1,"licenses":[{"tag":"a","count":-1}]"#, "-1"),
-        ] {
-            let problem = read(&format!("{{{common},{members}}}")).unwrap_err();
-            assert!(problem.detail.contains(expected), "{members}: {problem}");
-            assert_eq!(problem.code, "malformed-request");
-        }
-        let future = r#"{"protocol":2,"nonce":"0123456789abcdef","time":5,"type":"dance"}"#;
-        assert_eq!(read(future).unwrap_err().code, "unsupported-protocol");
-    }
 }

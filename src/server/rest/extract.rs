@@ -201,14 +201,3 @@ impl<T: DeserializeOwned, S: Send + Sync> FromRequestParts<S> for Query<T> {
 fn unauthorized(detail: &str) -> Problem {
     Problem::unauthorized(detail).hint("get one at /oauth/token with the id and the secret of an API client")
 }
-
-#[cfg(test)]
-mod tests {
-    #[tokio::test]
-    async fn a_body_may_have_a_byte_order_mark_or_be_utf_16() {
-        for body in [b"\xef\xbb\xbf7".to_vec(), b"\xff\xfe7\0".to_vec()] {
-            let request = http::Request::post("/").header("content-type", "application/json");
-            assert_eq!(super::json_body::<u8>(request.body(body.into()).unwrap(), 9).await.ok(), Some(7));
-        }
-    }
-}

@@ -360,19 +360,3 @@ impl Decoder for Dynamic {
         Ok(Some(Fields(self.0.clone(), from.copy_to_bytes(from.remaining()))))
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn values_in_a_path_can_have_any_type() {
-        let message = |name: &str| DynamicMessage::new(POOL.get_message_by_name(name).unwrap());
-        let mut token = message("licraft.admin.TokenRef");
-        add_path(&mut token, [("account", "TEST"), ("id", "7")]).unwrap();
-        assert_eq!(token.get_field_by_name("id").unwrap().as_u64(), Some(7));
-        assert!(add_path(&mut token, [("id", "8")]).unwrap_err().detail.contains("leave it out elsewhere"));
-        let wrong = add_path(&mut message("licraft.admin.TokenRef"), [("id", "seven")]).unwrap_err();
-        assert!(wrong.status == 400 && wrong.detail.contains("a whole number"), "{wrong:?}");
-    }
-}

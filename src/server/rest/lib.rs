@@ -168,3 +168,11 @@ fn standby(state: &license::State) -> Problem {
     };
     Problem::new(("standby", 503, "Another node serves"), detail)
 }
+
+/// Only for `tests/suites/parts`.
+#[doc(hidden)]
+pub mod internals {
+    pub use crate::extract::json_body;
+    pub use crate::gateway::add_path;
+    pub use crate::incumbent::read::{flag, number};
+}

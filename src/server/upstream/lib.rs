@@ -18,3 +18,9 @@ pub use later_changes::LaterChange;
 pub use link::LinkError;
 pub use scheduler::SyncService;
 pub use vendor_root::VendorRoot;
+
+/// Only for `tests/suites/parts`.
+#[doc(hidden)]
+pub mod internals {
+    pub use crate::later_changes::Comparison;
+}

@@ -16,7 +16,6 @@ struct File {
     /// Within the crate, as in `pools/supply.rs`.
     path: String,
     subject: String,
-    /// Without the unit tests.
     items: Vec<Item>,
 }
 
@@ -47,8 +46,7 @@ fn files() -> Vec<File> {
     let directory = top().join("src/base/license");
     let paths = sources(&directory).into_iter().filter(|path| path.exists() && !path.ends_with("lib.rs"));
     let read = paths.map(|path| {
-        let mut items = syn::parse_file(&std::fs::read_to_string(&path).unwrap()).unwrap().items;
-        items.retain(|item| !matches!(item, Item::Mod(module) if module.ident == "tests"));
+        let items = syn::parse_file(&std::fs::read_to_string(&path).unwrap()).unwrap().items;
         let path = path.strip_prefix(&directory).unwrap().to_str().unwrap().to_owned();
         File { subject: path.split(['/', '.']).next().unwrap().to_owned(), path, items }
     });

@@ -22,6 +22,7 @@ mod life;
 mod machines;
 mod messages;
 mod notices;
+mod parts;
 mod policy;
 mod privacy;
 mod queue;

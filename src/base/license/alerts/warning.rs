@@ -26,17 +26,3 @@ pub fn severity(valid: Range<Millis>, now: Millis) -> Option<Severity> {
 pub fn in_words(due: Millis, now: Millis) -> String {
     format!("{} on {}", if due <= now { "expired" } else { "expires" }, due.day())
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn every_life_has_a_warning_for_its_last_two_weeks() {
-        let leads = |life: u64| {
-            let on = |day: u64| severity(Millis(0)..Millis(life * Millis::DAY), Millis(day * Millis::DAY));
-            [Severity::Minor, Severity::Major].map(|level| (0..life).filter(|day| on(*day) >= Some(level)).count())
-        };
-        assert_eq!([1, 30, 90, 365, 7_300].map(leads), [[1, 0], [14, 7], [22, 14], [60, 14], [60, 14]]);
-    }
-}

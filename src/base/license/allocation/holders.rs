@@ -278,7 +278,7 @@ impl State {
 }
 
 /// The licenses with different counts, and both counts. Both lists are sorted by license.
-pub(crate) fn differences<'a>(
+pub fn differences<'a>(
     old: &'a [(LicenseId, u64)],
     new: &'a [(LicenseId, u64)],
 ) -> impl Iterator<Item = (LicenseId, u64, u64)> + 'a {
@@ -298,18 +298,4 @@ pub(crate) fn differences<'a>(
             }
         }
     })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn differences_name_each_changed_license_once() {
-        let list = |counts: &[(u64, u64)]| counts.iter().map(|(l, c)| (LicenseId(*l), *c)).collect::<Vec<_>>();
-        let (old, new) = (list(&[(1, 5), (2, 1), (4, 9)]), list(&[(2, 1), (3, 7), (4, 8)]));
-        let found: Vec<_> = differences(&old, &new).map(|(l, before, after)| (l.0, before, after)).collect();
-        assert_eq!(found, [(1, 5, 0), (3, 0, 7), (4, 9, 8)]);
-        assert_eq!(differences(&old, &old).count(), 0);
-    }
 }

@@ -25,7 +25,7 @@ impl Settings {
 
 /// The site's domains, folded.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Domains(Arc<[String]>);
+pub struct Domains(Arc<[String]>);
 
 impl Domains {
     pub fn of(settings: &Settings) -> Self {

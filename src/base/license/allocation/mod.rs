@@ -20,7 +20,8 @@ mod warnings;
 
 pub use changes::{Members, NamedRule, RuleChanges, RuleDifference};
 pub(crate) use groups::Memberships;
-pub(crate) use holders::{Holders, adjust, differences};
+pub use holders::differences;
+pub(crate) use holders::{Holders, adjust};
 pub(crate) use identity::{Domains, fold};
 pub use limits::{MAX_SEAT_RULES, MEMBERS_PER_COMMAND};
 pub(crate) use lookup::PoolRules;

@@ -58,37 +58,3 @@ pub fn day(what: &str, text: &str) -> Result<(), Refusal> {
     let day = text.parse::<jiff::civil::Date>().ok().filter(|day| day.year() >= 0 && day.to_string() == text);
     day.map(drop).ok_or_else(|| invalid(format!("The {what} is no day; write it like 2030-12-31.")))
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::basics::Millis;
-    use crate::basics::Reason;
-
-    #[test]
-    fn names_are_short_printable_and_without_separators() {
-        for good in ["a", "TEST 1", "Zürich", &"x".repeat(MAX_NAME)] {
-            assert!(name("name", good).is_ok(), "{good}");
-        }
-        for bad in ["", " a", "a ", "a/b", "a\nb", "a\0", &"x".repeat(MAX_NAME + 1)] {
-            assert_eq!(name("name", bad).unwrap_err().reason, Reason::Invalid, "{bad:?}");
-        }
-    }
-
-    #[test]
-    fn days_have_one_spelling_and_end_with_the_year_9999() {
-        for good in ["0000-01-01", "2028-02-29", "9999-12-31"] {
-            assert!(day("day", good).is_ok(), "{good}");
-        }
-        for bad in ["2030-02-29", "2030-1-01", "20300101", "2030-01-01T00:00", "-000001-01-01", "+002030-01-01"] {
-            assert!(day("day", bad).is_err(), "{bad}");
-        }
-        let days = [0, Millis::DAY - 1, Millis::DAY, 253_402_300_799_999, u64::MAX].map(|at| Millis(at).day());
-        assert_eq!(days, ["1970-01-01", "1970-01-01", "1970-01-02", "9999-12-31", "9999-12-31"]);
-    }
-
-    #[test]
-    fn texts_are_cut_between_characters() {
-        assert_eq!((cut("abc", 2), cut("aü", 2), cut("ab", 9)), ("ab", "a", "ab"));
-    }
-}

@@ -14,8 +14,6 @@ mod reach;
 mod records;
 mod requirement;
 mod summaries;
-#[cfg(test)]
-mod tests;
 pub mod workload;
 
 pub(crate) use denials::{Denials, fingerprint};
@@ -48,7 +46,7 @@ type Sharers = (VirtualAccountId, Option<LicenseId>, bool, String);
 
 /// What decides how long a demand is remembered once its requester asks for something else.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Stage {
+pub enum Stage {
     Standing,
     LockedOut,
     GivenUp,
@@ -65,7 +63,7 @@ const MAX_TYPOS: usize = 3;
 
 /// The indexes of unmet demand and of the demand log.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Demands {
+pub struct Demands {
     pub expiries: OrdSet<(Millis, DemandKey)>,
     /// With each missing count and its requester.
     shared: OrdSet<(Sharers, u64, String)>,

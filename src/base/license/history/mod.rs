@@ -7,8 +7,9 @@ mod audit;
 mod limits;
 mod records;
 
+pub use audit::changed_value;
 pub use audit::{Access, AuditEntry, BACKUP_SAVED, CLUSTER_OPERATION, DRILL_PASSED};
-pub(crate) use audit::{AuditLine, changed_value, check_access};
+pub(crate) use audit::{AuditLine, check_access};
 pub use limits::{
     ACCESS_REPEATS, AUDIT_BLOCK, EVENT_BLOCK, HISTORY_DAYS, HISTORY_PER_APPLY, MAX_AUDIT, MAX_DELETED, MAX_EVENTS,
     MAX_FAILED_SIGN_INS, MAX_OLD_AUDIT, MAX_OLD_EVENTS, MAX_SUBJECTS,

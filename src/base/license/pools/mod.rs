@@ -19,7 +19,7 @@ mod shortage;
 mod substitution;
 mod supply;
 mod usage;
-mod usage_days;
+pub(crate) mod usage_days;
 
 pub use expiry::Withdrawn;
 pub use limits::{BOUNDARIES_PER_APPLY, LICENSES_EXPIRED_SHOWN, MAX_USAGE_DAYS, OUTLOOK, SHORTAGE_GROWTH};

@@ -13,7 +13,7 @@ const USER: &str = "user ";
 const NAME_ENDS: [&str; 9] = [")", "\"", ", ", ". ", "; ", " (", " at ", " to ", " after "];
 
 /// The names to erase.
-pub(crate) enum Eraser {
+pub enum Eraser {
     /// All names in records from before this time.
     Before(Millis),
     /// One user, by [`State::user_key`], with the folded names of the user's own hosts.
@@ -64,7 +64,7 @@ impl Eraser {
     }
 
     /// Erases a value of an event or alert.
-    pub fn erase(&self, field: Field<'_>) {
+    pub(crate) fn erase(&self, field: Field<'_>) {
         let is_by_age = matches!(self, Self::Before(_));
         let is_erased = |name: Option<&str>| is_by_age || name.is_some_and(|name| self.is_user_or_host(name));
         match field {
@@ -152,32 +152,5 @@ fn continues_word(mut neighbours: impl Iterator<Item = char>) -> bool {
         Some('.') => neighbours.next().is_some_and(char::is_alphanumeric),
         Some(next) => next.is_alphanumeric() || matches!(next, '-' | '_'),
         None => false,
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_whole_names_are_erased() {
-        let ann = Eraser::of_user(&State::default(), "Ann", &[]).unwrap();
-        let others = "user anna, user joanna, user ann lee, user ann.lee, user ann-marie, user other\\ann";
-        assert_eq!(ann.rules(others), others);
-        assert_eq!(
-            ann.rules("cap user ANN at 2, deny user anna, deny user ann."),
-            "cap user [erased] at 2, deny user anna, deny user [erased]."
-        );
-        assert!(ann.is_word_in("Ann's desk") && ann.is_word_in("for ann."));
-        assert!(!ann.is_word_in("joanna, ann.lee, lee.ann, ann_2"));
-    }
-
-    #[test]
-    fn an_old_rule_stays_unless_it_names_a_user() {
-        let old = Eraser::Before(Millis(1));
-        for rule in ["cap each user at 2", "deny group interns", "deny products without a user or host"] {
-            assert_eq!(old.rules(rule), rule);
-        }
-        assert_eq!(old.rules("cap each user at 2, deny user ann lee"), ERASED);
     }
 }

@@ -15,7 +15,8 @@ mod records;
 mod strings;
 mod traces;
 
-pub(crate) use eraser::{Eraser, names_any_user};
+pub use eraser::Eraser;
+pub(crate) use eraser::names_any_user;
 pub use limits::{ERASED_PER_COMMAND, NAME_RETENTION_DAYS};
 pub use records::{NameSweep, PastKey, PastTable};
 pub use traces::{Trace, UserTraces};

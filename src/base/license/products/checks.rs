@@ -33,7 +33,7 @@ pub(crate) fn check_devices(own: &Udi, devices: &[Device]) -> Result<(), Refusal
 }
 
 /// Checks the dates of a certificate that the leader made for a command with the time `now`: its length and its start.
-pub(crate) fn check_certificate(certificate: &IdCertificate, now: Millis) -> Result<(), Refusal> {
+pub fn check_certificate(certificate: &IdCertificate, now: Millis) -> Result<(), Refusal> {
     let from = certificate.not_before.0;
     let expected = now.0.saturating_sub(CERTIFICATE_BACKDATE);
     let life = certificate.not_after.0.saturating_sub(from);
@@ -45,25 +45,4 @@ pub(crate) fn check_certificate(certificate: &IdCertificate, now: Millis) -> Res
         return Err(invalid(message));
     }
     Ok(())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_certificate_fits_the_time_of_its_command() {
-        let now = Millis(1_000 * Millis::DAY);
-        let dated = |from: u64, life: u64| IdCertificate {
-            serial: [1; 16],
-            key_hash: [2; 32],
-            not_before: Millis(from),
-            not_after: Millis(from + life),
-        };
-        let from = now.0 - CERTIFICATE_BACKDATE;
-        assert!(check_certificate(&dated(from, CERTIFICATE_LIFE), now).is_ok());
-        for (from, life) in [(from, 0), (from, 2 * CERTIFICATE_LIFE), (0, CERTIFICATE_LIFE), (2 * from, 1)] {
-            assert!(check_certificate(&dated(from, life), now).is_err(), "{from} {life}");
-        }
-    }
 }

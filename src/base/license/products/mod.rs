@@ -13,7 +13,8 @@ mod stranded;
 
 pub(crate) use apply::copies::speaker;
 pub use chain::{Chain, Link};
-pub(crate) use checks::{check_certificate, check_udi};
+pub use checks::check_certificate;
+pub(crate) use checks::check_udi;
 pub use limits::{
     CONTACT_GRACE, ID_CERTIFICATE_EXPIRING, LAPSE_GRACE, LAPSES_PER_APPLY, MAX_CLAIMS, MAX_DEVICES, MAX_FORKS,
     MAX_INSTANCES, MAX_REVOKED, RENEW_IN_COMPLIANCE, RENEW_OUT_OF_COMPLIANCE, REVOCATION_LIST_LIFE,

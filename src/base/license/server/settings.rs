@@ -210,16 +210,3 @@ pub(crate) fn check_settings(settings: &Settings) -> Result<(), Refusal> {
     }
     Ok(())
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn settings_are_within_their_limits() {
-        assert!(check_settings(&Settings::default()).is_ok());
-        let saying = |message_of_the_day| check_settings(&Settings { message_of_the_day, ..Settings::default() });
-        assert!(saying(format!("two\n{}", "\u{e4}".repeat(MAX_MESSAGE_OF_THE_DAY - 4))).is_ok());
-        assert!(saying("x".repeat(MAX_MESSAGE_OF_THE_DAY + 1)).is_err() && saying("a\tb".into()).is_err());
-    }
-}

@@ -19,7 +19,8 @@ pub use limits::{
     MAX_LABEL, MAX_LABELS, MAX_LICENSES_PER_ACCOUNT, MAX_OPEN_TERMS, MAX_PROOF, MAX_REPORT_DAYS, MAX_TERMS,
     MAX_TOLERATED, MAX_VERSION_NUMBERS, RENEWAL_GAP,
 };
-pub(crate) use placement::{BY_DATES, normal, recognize, recognize_known, share_terms, take_terms};
+pub use placement::normal;
+pub(crate) use placement::{BY_DATES, recognize, recognize_known, share_terms, take_terms};
 pub use placement::{next_change, quantity_at};
 pub use policy::{Copies, CountedBy, Meter, OverUse, Period, Policy};
 pub use records::{Billing, Entitlement, License, Proofs, Term};

@@ -23,7 +23,7 @@ pub fn next_change(terms: &[Term], at: Millis) -> Option<(Millis, u64)> {
 }
 
 /// Sorts terms, adds up equal ones and removes empty ones.
-pub(crate) fn normal(mut terms: Vec<Term>) -> Vec<Term> {
+pub fn normal(mut terms: Vec<Term>) -> Vec<Term> {
     terms.retain(|term| term.quantity > 0);
     terms.sort_by_key(Term::key);
     terms.dedup_by(|term, kept| {
@@ -152,18 +152,4 @@ pub(crate) fn take_terms(
     let mut wanted = quantity;
     let taken = terms.iter_mut().filter(is_chosen).map(|term| term.take(&mut wanted)).collect();
     if wanted > 0 { Err(quantity - wanted) } else { Ok([taken, terms].map(normal)) }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn equal_terms_are_added_up_and_empty_ones_dropped() {
-        let term =
-            |quantity, start| Term { quantity, start: Millis(start), end: None, billing: Billing::Prepaid, series: 0 };
-        let usage = Term { billing: Billing::Usage, ..term(1, 1) };
-        let terms = vec![term(2, 5), usage.clone(), term(0, 1), term(3, 1), term(4, 5)];
-        assert_eq!(normal(terms), [term(3, 1), usage, term(6, 5)]);
-    }
 }

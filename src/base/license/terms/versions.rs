@@ -82,21 +82,3 @@ impl fmt::Display for Versions {
         }
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_range_is_read_in_its_usual_forms() {
-        for text in ["2..4", "2.0-4.x", ">=2, <5", "> 1 <= 4", "<5.0.0,>=v2"] {
-            let range: Versions = text.parse().unwrap();
-            assert_eq!(range.to_string(), ">=2, <5", "{text}");
-            assert!(["2", "v4.10.1-rc1", "Suite 3."].iter().all(|version| range.contains(version)));
-            assert!(!["1.99", "5.0", "10", "", "trunk"].iter().any(|version| range.contains(version)));
-        }
-        for text in ["", "..", "4..2", "<0", "two", "1,2", ">1 >2"] {
-            assert_eq!(text.parse::<Versions>(), Err(FORMS), "{text}");
-        }
-    }
-}

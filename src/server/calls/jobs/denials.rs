@@ -40,7 +40,7 @@ impl Service {
     }
 }
 
-fn wanted(state: &State, now: Millis) -> Vec<NewAlert> {
+pub fn wanted(state: &State, now: Millis) -> Vec<NewAlert> {
     let mut causes = BTreeMap::<_, Causes<'_>>::new();
     // An allow or deny rule that denies a request does what its administrator wants.
     let is_quiet = state.data_version() >= QUIET_RULES_VERSION;
@@ -111,23 +111,5 @@ fn remedy(denials: &[&UnmetDemand]) -> DenialRemedy {
         DenialRemedy::LicensesAndRetry
     } else {
         DenialRemedy::Licenses
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use fixtures::workloads::{JobPool, TAG};
-    use license::RuleKind;
-
-    #[test]
-    fn a_cap_raises_the_alert_and_a_deny_rule_does_not() {
-        for (kind, alerts) in [(RuleKind::Deny, 0), (RuleKind::Cap, 1)] {
-            let mut pool = JobPool::new(2);
-            pool.rule(kind, "eve", Some(0));
-            let job = pool.start("lab-7", "");
-            assert!(pool.request(job, "eve", (TAG, 1), false).is_some());
-            assert_eq!(wanted(&pool.state, Millis(pool.now)).len(), alerts, "{kind:?}");
-        }
     }
 }

@@ -6,7 +6,7 @@ mod backup_keys;
 mod backups;
 mod bypasses;
 mod deadlines;
-mod denials;
+pub(crate) mod denials;
 mod needs;
 pub(crate) mod notices;
 mod thresholds;

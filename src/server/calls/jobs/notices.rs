@@ -45,7 +45,7 @@ impl Pauses {
 }
 
 /// The first day (UTC) of the period that contains `at`. A week begins on Monday.
-fn period(every: &str, at: Millis) -> String {
+pub fn period(every: &str, at: Millis) -> String {
     match every {
         "daily" => machine::date(at),
         "weekly" => machine::date(Millis(at.0.saturating_sub((at.0 / Millis::DAY + 3) % 7 * Millis::DAY))),
@@ -311,16 +311,5 @@ impl Service {
         let delivery =
             DeliveryAttempt { seq: 0, at: self.now(), receiver: receiver.name.clone(), id: message.id, subject, error };
         (delivery, pause)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn periods_begin_at_midnight_on_monday_and_on_the_first() {
-        let friday = Millis(20_000 * Millis::DAY + 5);
-        assert_eq!(REPORT_PERIODS.map(|every| period(every, friday)), ["2024-10-04", "2024-09-30", "2024-10-01"]);
     }
 }

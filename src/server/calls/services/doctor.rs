@@ -72,7 +72,7 @@ impl Service {
     }
 }
 
-fn totals(findings: &[String], instances: u64) -> Found {
+pub fn totals(findings: &[String], instances: u64) -> Found {
     match findings.len() {
         0 => (CheckResult::Passed, format!("all totals equal a recount over {instances} product instances")),
         n => {
@@ -91,7 +91,7 @@ fn digests(answer: Result<Vec<NodeDigest>, AdminError>) -> Found {
     }
 }
 
-fn compare(digests: &[NodeDigest]) -> Found {
+pub fn compare(digests: &[NodeDigest]) -> Found {
     let known: Vec<(&str, &str)> =
         digests.iter().filter_map(|d| Some((d.node.as_str(), d.digest.as_deref()?))).collect();
     let silent: Vec<&str> = digests.iter().filter(|d| d.digest.is_none()).map(|d| d.node.as_str()).collect();
@@ -186,7 +186,7 @@ fn first_proof_expiry(state: &State) -> Option<(Millis, String)> {
         .min()
 }
 
-fn proofs(first_expiry: Option<(Millis, String)>, now: Millis) -> Found {
+pub fn proofs(first_expiry: Option<(Millis, String)>, now: Millis) -> Found {
     let Some((expires, account)) = first_expiry else {
         return (CheckResult::Passed, "no proof expires before its license".to_owned());
     };
@@ -224,47 +224,9 @@ fn alerts(open: usize) -> Found {
     }
 }
 
-fn build(build: Build, node: &str) -> Found {
+pub fn build(build: Build, node: &str) -> Found {
     match build.warning() {
         None => (CheckResult::Passed, format!("{node} runs {build}")),
         Some(warning) => (CheckResult::Warning, format!("{node} runs {build}: {warning}")),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn digest(node: &str, digest: Option<&str>) -> NodeDigest {
-        NodeDigest { node: node.into(), digest: digest.map(Into::into) }
-    }
-
-    #[test]
-    fn differing_replicas_fail_and_silent_ones_warn() {
-        assert_eq!(compare(&[digest("a", Some("1")), digest("b", Some("1"))]).0, CheckResult::Passed);
-        assert_eq!(compare(&[digest("a", Some("1")), digest("b", None)]).0, CheckResult::Warning);
-        assert_eq!(compare(&[digest("a", Some("1")), digest("b", Some("2"))]).0, CheckResult::Failed);
-        assert_eq!(compare(&[]).0, CheckResult::Passed);
-    }
-
-    #[test]
-    fn only_a_build_without_optimization_warns() {
-        let fast = Build { commit: "0123456789abcdef", profile: "dist", optimized: true };
-        assert_eq!(build(fast, "a"), (CheckResult::Passed, "a runs commit 0123456789ab, profile dist".to_owned()));
-        assert_eq!(build(Build { optimized: false, ..fast }, "a").0, CheckResult::Warning);
-    }
-
-    #[test]
-    fn proofs_warn_before_they_fail() {
-        let on = |day| proofs(Some((Millis(180 * Millis::DAY), "A".into())), Millis(day * Millis::DAY)).0;
-        assert_eq!([119, 120, 180].map(on), [CheckResult::Passed, CheckResult::Warning, CheckResult::Failed]);
-    }
-
-    #[test]
-    fn many_findings_are_counted() {
-        let findings: Vec<String> = (0..12).map(|n| format!("finding {n}")).collect();
-        let (result, detail) = totals(&findings, 1);
-        assert_eq!(result, CheckResult::Failed);
-        assert!(detail.contains("finding 9; and 2 more"), "{detail}");
     }
 }

@@ -1,7 +1,7 @@
 //! Connects the server to a vendor with an invitation. Each step first looks at what is there, and then makes the call
 //! that an administrator would make, with its permit and audit entry. So a repeated call continues after any failure.
 
-mod account;
+pub(crate) mod account;
 mod introduction;
 mod vendor;
 

@@ -184,13 +184,3 @@ fn check_place_of_group(view: View<'_>, account: &Account, va: &VirtualAccount, 
         .hint("create it there")
         .with(format!("group add {group} --virtual-account {place}")))
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_api_has_every_kind_of_rule() {
-        assert!(RuleKind::all().all(|kind| rule_kind(seat_rule_kind(kind)) == Some(kind)));
-    }
-}

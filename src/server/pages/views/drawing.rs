@@ -75,27 +75,3 @@ impl Timeline {
         })
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn spans_follow_each_other_and_an_outage_has_its_own_row() {
-        let at = |ms, gap_ms| RoleChange {
-            at: Millis(ms),
-            term: 1,
-            node_id: 1,
-            cause: "start".into(),
-            planned: true,
-            gap_ms,
-        };
-        assert!(Timeline::of(&[], Millis(5)).is_none());
-        let changes = [at(10_000, 0), at(20_000, 0), at(40_000, 10_000)];
-        let changes: Vec<_> = changes.iter().zip(["a", "b", "a"].map(String::from)).collect();
-        let line = Timeline::of(&changes, Millis(50_000)).unwrap();
-        assert_eq!((line.rows[2].0.as_str(), line.from.as_str()), (NO_SERVICE, "1970-01-01 00:00 UTC"));
-        let places: Vec<_> = line.spans.iter().map(|s| (s.x, s.width, s.y, s.outage)).collect();
-        assert_eq!(places, [(160, 155, 0, false), (315, 155, 28, false), (625, 155, 0, false), (470, 155, 56, true)]);
-    }
-}

@@ -208,13 +208,3 @@ pub async fn set_labels(
     let asked = LabelLicenseRequest { account, license, add, remove };
     Licenses::label(&app.context.service, viewer.request(form, asked)).await.map(drop)
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn labels_are_separated_by_commas() {
-        assert_eq!(labels(" voice, cost center 7 ,,"), ["voice", "cost center 7"]);
-    }
-}

@@ -55,26 +55,9 @@ pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<View
 }
 
 /// The mask of `192.0.2.7/24`. IPv6 addresses have only prefixes.
-fn mask(address: &str) -> Option<Ipv4Addr> {
+pub fn mask(address: &str) -> Option<Ipv4Addr> {
     let (address, prefix) = address.split_once('/')?;
     address.parse::<Ipv4Addr>().ok()?;
     let prefix: u32 = prefix.parse().ok().filter(|prefix| *prefix <= 32)?;
     Some(Ipv4Addr::from(u32::MAX.checked_shl(32 - prefix).unwrap_or(0)))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_ipv4_addresses_have_masks() {
-        for (address, expected) in [
-            ("192.0.2.7/24", Some("255.255.255.0")),
-            ("10.0.0.1/32", Some("255.255.255.255")),
-            ("10.0.0.1/0", Some("0.0.0.0")),
-            ("2001:db8::1/64", None),
-        ] {
-            assert_eq!(mask(address).map(|mask| mask.to_string()).as_deref(), expected, "{address}");
-        }
-    }
 }

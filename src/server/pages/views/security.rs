@@ -53,7 +53,7 @@ struct SecurityPage {
 }
 
 /// The next host common name: the one in the request to central, or before that request, the one in the settings.
-fn pending(certificate: &ServerCertificates) -> Option<String> {
+pub fn pending(certificate: &ServerCertificates) -> Option<String> {
     let asked = certificate.pending.as_ref().map(|pending| &pending.common_name);
     let set = Some(&certificate.host_common_name).filter(|set| !set.is_empty() && **set != certificate.common_name);
     asked.or(set).cloned()
@@ -122,21 +122,4 @@ async fn export(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer
     // A message can always be serialised.
     let line = |entry: AuditEntry| serde_json::to_string(&to_json(&entry)).unwrap_or_default() + "\n";
     Ok(download("application/jsonl", "audit.jsonl", Body::from_stream(entries.map_ok(line))))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use proto::admin::PendingCertificate;
-
-    #[test]
-    fn a_name_is_pending_until_its_certificate_is_used() {
-        let mut certificate =
-            ServerCertificates { common_name: "old".into(), host_common_name: "old".into(), ..Default::default() };
-        assert_eq!(pending(&certificate), None);
-        certificate.host_common_name = "new".into();
-        assert_eq!(pending(&certificate).as_deref(), Some("new"));
-        certificate.pending = Some(PendingCertificate { common_name: "asked".into(), ..Default::default() });
-        assert_eq!(pending(&certificate).as_deref(), Some("asked"));
-    }
 }

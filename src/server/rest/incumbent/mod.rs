@@ -3,7 +3,7 @@
 //! JSON or as a form. The description of the API only lists them, because new programs should not use them.
 
 mod lists;
-mod read;
+pub(crate) mod read;
 mod tokens;
 mod transfer;
 mod virtual_accounts;

@@ -11,7 +11,7 @@ use proto::admin::{CorrectAccountRequest, RequestAccountRequest};
 use proto::calls::{Accounts, Sync};
 
 /// Leaves room for the number that makes a name unique.
-const LONGEST_NAME: usize = MAX_NAME - " 1000".len();
+pub const LONGEST_NAME: usize = MAX_NAME - " 1000".len();
 
 pub struct Invited {
     pub id: AccountId,
@@ -154,24 +154,9 @@ fn default_name(state: &State, invitation: &Invitation, vendor: VendorId) -> Str
 }
 
 /// Names at central may be longer, and need not fit into a URL.
-fn local_name(parts: &[String]) -> String {
+pub fn local_name(parts: &[String]) -> String {
     let joined = parts.join(" - ").replace(|c: char| c == '/' || c.is_control(), " ");
     let name = joined[..joined.floor_char_boundary(LONGEST_NAME)].trim();
     let is_usable = !matches!(name, "" | "." | "..") && crate::view::id(name).is_none();
     if is_usable { name.to_owned() } else { "Account".to_owned() }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn any_name_at_central_gives_a_valid_account_name() {
-        let name = |parts: &[&str]| local_name(&Vec::from_iter(parts.iter().map(|part| (*part).to_owned())));
-        assert_eq!(name(&["Møller A/S", "Lab"]), "Møller A S - Lab");
-        assert_eq!(name(&[&"ü".repeat(200)]), "ü".repeat(LONGEST_NAME / 2));
-        for unusable in ["/", "..", "id:7"] {
-            assert_eq!(name(&[unusable]), "Account");
-        }
-    }
 }

@@ -1,5 +1,7 @@
-use super::{Demands, Stage, UnmetDemand};
-use crate::basics::{Denial, InstanceId, Millis, VirtualAccountId};
+//! The index of unmet demand.
+
+use license::internals::{Demands, Stage};
+use license::{Denial, InstanceId, Millis, UnmetDemand, VirtualAccountId};
 
 fn demand(requester: &str, tag: &str, expires: u64, is_standing: bool) -> UnmetDemand {
     UnmetDemand {
