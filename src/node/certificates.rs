@@ -2,7 +2,8 @@
 
 mod products;
 
-pub(super) use products::{for_products, for_retirement};
+pub use products::for_products;
+pub(super) use products::for_retirement;
 
 use super::ports::Ports;
 use config::Config;
@@ -21,7 +22,7 @@ use std::net::IpAddr;
 /// start, when names change …
 const CERTIFICATE_DAYS: u64 = 90;
 /// … and once in each of these periods, so that at least two thirds of its life are left.
-pub(super) const CERTIFICATE_RENEWAL: u64 = CERTIFICATE_DAYS / 3 * Millis::DAY;
+pub const CERTIFICATE_RENEWAL: u64 = CERTIFICATE_DAYS / 3 * Millis::DAY;
 
 /// The imported certificate for browsers, until it expires.
 pub(super) fn imported(identity: &NodeIdentity, state: &State, now: Millis) -> Option<TlsIdentity> {

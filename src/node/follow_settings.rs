@@ -16,7 +16,7 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 
 /// The data on which the certificates of the ports depend. When it changes, new certificates are made.
 #[derive(Debug, PartialEq, Eq)]
-struct Seen {
+pub struct Seen {
     settings: Settings,
     /// Only while they are valid.
     products: Option<CurrentCertificate>,
@@ -28,7 +28,7 @@ struct Seen {
 }
 
 impl Seen {
-    fn of(state: &State, cluster_ca: Vec<Vec<u8>>, now: Millis) -> Self {
+    pub fn of(state: &State, cluster_ca: Vec<Vec<u8>>, now: Millis) -> Self {
         let products = state.server_certificate().current.clone();
         Self {
             settings: state.settings().clone(),
@@ -97,41 +97,5 @@ impl FollowSettings<'_> {
         let pages = certificates::for_browsers(self.identity, self.config, state, now)?;
         self.ports.renew_products(&products)?;
         self.ports.renew_browsers(certificates::imported(self.identity, state, now).as_ref(), &pages)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use license::{Changes, Command, Outcome, Request, Role, Sealed, Stamp, User};
-
-    #[test]
-    fn certificates_of_the_ports_are_renewed_in_time_and_when_another_one_ends() {
-        let now = Millis(100 * CERTIFICATE_RENEWAL);
-        let certificate = BrowserCertificate {
-            common_name: "lm.example".into(),
-            hosts: vec![],
-            chain: vec![vec![1]],
-            key: Sealed(vec![1]),
-            not_after: now.plus(Millis::DAY),
-            imported: now,
-        };
-        let mut state = State::default();
-        let administrator = User::new("a".into(), Role::SystemAdministrator, license::Sealed(vec![1]), false);
-        for command in [
-            Command::Initialize { server_uid: "00".into(), administrator },
-            Command::SetBrowserCertificate { certificate: Some(certificate) },
-        ] {
-            let request = Request { id: None, actor: "test".into(), command };
-            let stamp = Stamp::at(now);
-            let outcome = state.apply(stamp, &request, &mut Changes::new());
-            assert_eq!(outcome, Outcome::Done);
-        }
-        let seen_by = |ca: &str, now| Seen::of(&state, vec![ca.into()], now);
-        let seen = seen_by("ca", now);
-        assert_eq!(seen_by("ca", now.plus(Millis::DAY - 1)), seen);
-        assert_ne!(seen_by("ca", now.plus(Millis::DAY)), seen, "the imported one has expired");
-        assert_ne!(seen_by("another", now), seen);
-        assert_ne!(seen_by("ca", now.plus(CERTIFICATE_RENEWAL)), seen_by("ca", now.plus(Millis::DAY)));
     }
 }

@@ -5,7 +5,7 @@ use net::{AdminError, Kind};
 use std::net::SocketAddr;
 
 /// Turns a host, `HOST:PORT` or a URL into the `HOST:PORT` of an admin port.
-pub(super) fn parse(typed: &str, config: &Config) -> Result<String, AdminError> {
+pub fn parse(typed: &str, config: &Config) -> Result<String, AdminError> {
     let text = typed.trim();
     let address = match text.split_once("://") {
         Some((scheme, rest)) if ["https", "http"].contains(&&*scheme.to_ascii_lowercase()) => of_url(rest, config),
@@ -41,7 +41,7 @@ fn of_authority(text: &str) -> Option<String> {
 }
 
 /// Refuses an `address` that leads to this node. Its admin port is open during a join, but does not respond.
-pub(super) async fn need_other_node(address: &str, config: &Config) -> Result<(), AdminError> {
+pub async fn need_other_node(address: &str, config: &Config) -> Result<(), AdminError> {
     let targets = match (address.parse::<SocketAddr>(), split_port(address)) {
         (Ok(target), _) => vec![target],
         (Err(_), Some((name, port))) => {
@@ -78,58 +78,4 @@ fn unresolved(error: std::io::Error) -> AdminError {
     AdminError::new(Kind::Unreachable, "this node could not join the cluster; nothing was changed")
         .because(error.to_string())
         .hint("correct the name, or use the active node's IP address")
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn config(lines: &str) -> Config {
-        Config::parse(&format!("address = \"10.0.2.15\"\n{lines}")).unwrap()
-    }
-
-    #[test]
-    fn a_host_or_a_url_leads_to_the_admin_port() {
-        let config = config("[https]\ngui = \"10.0.2.15:9443\"");
-        for (typed, expected) in [
-            ("10.0.0.5", "10.0.0.5:7440"),
-            (" 10.0.0.5:7000\n", "10.0.0.5:7000"),
-            ("node_a:7440", "node_a:7440"),
-            ("fd00::5", "[fd00::5]:7440"),
-            ("[fe80::5%2]:7440", "[fe80::5%2]:7440"),
-            ("https://10.0.0.5", "10.0.0.5:7440"),
-            ("HTTP://A.example.com/", "a.example.com:7440"),
-            ("https://10.0.0.5:8443/cluster?tab=1", "10.0.0.5:7440"),
-            ("https://10.0.0.5:9443", "10.0.0.5:7440"),
-            ("https://10.0.0.5:7000", "10.0.0.5:7000"),
-            ("https://[fd00::5]", "[fd00::5]:7440"),
-            ("https://[fd00::5]:443/", "[fd00::5]:7440"),
-        ] {
-            assert_eq!(parse(typed, &config).unwrap(), expected, "{typed}");
-        }
-        for typed in ["", "https://", "ssh://a:22", "10.0.0.5:port", "10.0.0.5/24", ":7440", "root@a:7440", "a b"] {
-            assert_eq!(parse(typed, &config).unwrap_err().kind, Kind::Invalid, "{typed}");
-        }
-    }
-
-    #[tokio::test]
-    async fn only_a_join_to_the_own_admin_port_is_refused() {
-        let wildcard = "[admin]\nlisten = \"0.0.0.0:7440\"";
-        let loopback = "[admin]\nlisten = \"127.0.0.1:7440\"";
-        for (lines, address, is_refused) in [
-            ("", "10.0.2.15:7440", true),
-            ("", "[::ffff:10.0.2.15]:7440", true),
-            ("", "10.0.2.15:7450", false),
-            ("", "10.0.2.16:7440", false),
-            (wildcard, "10.0.2.15:7440", true),
-            (wildcard, "127.0.0.2:7440", true),
-            (wildcard, "198.51.100.77:7440", false),
-            (loopback, "localhost:7440", true),
-            (loopback, "127.0.0.2:7440", false),
-        ] {
-            let refusal = need_other_node(address, &config(lines)).await.err();
-            let names_address = refusal.map(|error| error.hint.contains("`address`"));
-            assert_eq!(names_address, is_refused.then_some(true), "{address} with {lines:?}");
-        }
-    }
 }

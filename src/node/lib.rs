@@ -235,3 +235,16 @@ async fn wait_for_end(process: &Process, signals: &mut StopSignals) -> Option<St
         why = fatal.wait_for(Option::is_some) => why.ok().and_then(|w| w.clone()),
     }
 }
+
+/// Only for `tests/suites/parts`.
+#[doc(hidden)]
+pub mod internals {
+    pub use crate::capacity::Capacity;
+    pub use crate::certificates::{CERTIFICATE_RENEWAL, for_products};
+    pub use crate::findings::carry_out;
+    pub use crate::follow_settings::Seen;
+    pub use crate::installed::Installation;
+    pub use crate::join_address::{need_other_node, parse};
+    pub use crate::lifecycle::Node;
+    pub use crate::process::Process;
+}

@@ -142,6 +142,3 @@ fn below_central(central: TlsIdentity, has_names: bool, issue: Issue<'_>) -> Res
         _ => Ok(None),
     }
 }
-
-#[cfg(test)]
-mod tests;

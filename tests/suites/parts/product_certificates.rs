@@ -1,12 +1,16 @@
 //! A model of the manual's promise: a connection string outlasts five key rotations, or four on a server from before
 //! 0.6.0, whatever central does.
 
-use super::*;
-use ha::identity::ClusterCa;
+use config::Config;
+use ha::identity::{ClusterCa, NodeIdentity};
 use ha::keys::sealing::begin_rotation;
 use license::{
-    Changes, Command, DATA_VERSION, Outcome, Record, RecordKey, Request, Role, ServerNames, Settings, Stamp, User,
+    Changes, Command, CurrentCertificate, DATA_VERSION, Millis, Outcome, Record, RecordKey, Request, Role,
+    ServerCertificate, ServerNames, Settings, Stamp, State, User,
 };
+use node::internals::for_products;
+use pki::ca::{self, Authority};
+use pki::chain;
 use pki::jws::{Algorithm, SigningKey};
 use std::sync::Arc;
 
