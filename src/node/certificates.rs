@@ -5,7 +5,6 @@ mod products;
 pub use products::for_products;
 pub(super) use products::for_retirement;
 
-use super::ports::Ports;
 use config::Config;
 use ha::identity::NodeIdentity;
 use ledger::Ledger;
@@ -16,7 +15,6 @@ use pki::jws::{Algorithm, SigningKey};
 use pki::tls::Identity as TlsIdentity;
 use pki::{PkiError, random};
 use raft::{Pace, Replica};
-use std::net::IpAddr;
 
 /// The validity of the certificate from the cluster CA for these ports. It is renewed at every
 /// start, when names change …
@@ -45,21 +43,6 @@ pub(super) fn for_browsers(
     now: Millis,
 ) -> Result<TlsIdentity, PkiError> {
     from_cluster_ca(identity, &own_hosts(config), state.settings(), now)
-}
-
-impl Ports {
-    /// Issues a certificate for all names of this node: its address, the shared hosts and the host common name.
-    ///
-    /// # Errors
-    /// When the node has no CA, or a name is not allowed in a certificate.
-    pub fn certificate(
-        identity: &NodeIdentity,
-        address: IpAddr,
-        settings: &Settings,
-        now: Millis,
-    ) -> Result<TlsIdentity, PkiError> {
-        from_cluster_ca(identity, &[address.to_string()], settings, now)
-    }
 }
 
 /// The public address of this node, and the one on which it listens.

@@ -61,13 +61,6 @@ impl Ports {
         ServerTls::new(identity, ALPN)
     }
 
-    /// # Errors
-    /// When a certificate cannot be used. Then the old one stays.
-    pub fn renew(&self, products: &TlsIdentity, pages: &TlsIdentity) -> Result<(), PkiError> {
-        self.renew_products(products)?;
-        self.renew_browsers(None, pages)
-    }
-
     /// Gives browsers the imported certificate, or `fallback` if they do not support its key.
     pub(super) fn renew_browsers(
         &self,

@@ -15,7 +15,7 @@ use rcgen::{
     CrlDistributionPoint, ExtendedKeyUsagePurpose, GeneralSubtree, IsCa, Issuer, KeyIdMethod, KeyPair, KeyUsagePurpose,
     NameConstraints, RevokedCertParams, SanType, SerialNumber,
 };
-use rustls_pki_types::{CertificateDer, CertificateSigningRequestDer, PrivatePkcs8KeyDer, ServerName};
+use rustls_pki_types::{CertificateDer, CertificateSigningRequestDer, PrivatePkcs8KeyDer};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use zeroize::Zeroizing;
 
@@ -329,14 +329,6 @@ fn push_pem(pem: &mut String, label: &str, der: &[u8]) {
         pem.push('\n');
     }
     pem.push_str(&format!("-----END {label}-----\n"));
-}
-
-/// Whether a TLS certificate is valid for this address.
-#[must_use]
-pub fn is_for(cert_der: &[u8], address: IpAddr) -> bool {
-    let cert = CertificateDer::from(cert_der);
-    let cert = webpki::EndEntityCert::try_from(&cert);
-    cert.is_ok_and(|cert| cert.verify_is_valid_for_subject_name(&ServerName::from(address)).is_ok())
 }
 
 fn parse_csr(der: &[u8]) -> Result<CertificateSigningRequestParams, PkiError> {

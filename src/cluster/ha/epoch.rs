@@ -316,11 +316,6 @@ impl Life {
         read_whole(&data_dir.join(LIFE)).ok().flatten()
     }
 
-    /// A life as releases up to 0.5.0 describe it.
-    pub(crate) const fn from_reason(why: String) -> Self {
-        Self { why, skip_ids: 0, is_planned: None }
-    }
-
     /// Whether an operator has asked for it. Releases up to 0.5.0 stored that only in the reason.
     pub(crate) fn is_planned(&self) -> bool {
         self.is_planned.unwrap_or_else(|| !self.why.ends_with("and became active without a quorum"))
@@ -482,8 +477,9 @@ mod tests {
 
     #[test]
     fn only_a_life_of_an_older_release_is_judged_by_its_reason() {
-        let automatic = Life::from_reason("a lost b and became active without a quorum".into());
-        let planned = Life::from_reason("a was promoted without a quorum".into());
+        let automatic =
+            Life { why: "a lost b and became active without a quorum".into(), skip_ids: 0, is_planned: None };
+        let planned = Life { why: "a was promoted without a quorum".into(), skip_ids: 0, is_planned: None };
         assert!(!automatic.is_planned() && planned.is_planned());
         assert!(!Life { is_planned: Some(false), ..planned }.is_planned());
     }

@@ -221,12 +221,6 @@ impl Replica {
         self.view.disk_low()
     }
 
-    /// The number of commands that wait or are in progress.
-    #[must_use]
-    pub fn pending(&self) -> usize {
-        self.proposer.pending()
-    }
-
     /// The metrics of openraft, for diagnosis.
     #[must_use]
     pub fn raft_metrics(&self) -> MetricsWatch {

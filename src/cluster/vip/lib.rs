@@ -32,7 +32,7 @@ pub use hold::{Holder, MARGIN, hold};
 pub use hook::{Hook, HookControl};
 pub use hosts::{any_answers, is_routed, is_same_gateway, neighbours, routers};
 pub use interface::{Usable, find_holder, find_host, misplaced, usable};
-pub use link::{cut_off, is_down, is_local};
+pub use link::{is_down, is_local};
 pub use netlink::Netlink;
 pub use segment::{Frame, Segment};
 

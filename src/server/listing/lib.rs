@@ -76,11 +76,6 @@ impl Lists {
         self.look(Directory::sums).1
     }
 
-    /// The use of each license. Also blocks.
-    pub fn uses(&self) -> Uses {
-        self.look(Directory::uses).1
-    }
-
     fn look<T>(&self, find: impl FnOnce(&Directory) -> T) -> (Arc<State>, T) {
         let directory = self.directory.read();
         if Arc::ptr_eq(directory.state(), &self.ledger.state()) {

@@ -56,12 +56,6 @@ impl Pool {
         self.purchased as i64 + self.substitution - self.in_use as i64
     }
 
-    /// The same as [`Self::shortage`].
-    #[must_use]
-    pub fn missing(&self) -> u64 {
-        self.shortage()
-    }
-
     /// The balance if no product had been denied for lack of licenses.
     #[must_use]
     pub const fn demand_balance(&self) -> i64 {

@@ -34,20 +34,14 @@ type Problem = (String, &'static str, String);
 /// Watches for trouble and publishes it. Hands over when the trouble of this node lasts, or when this
 /// node will soon be offline.
 pub async fn watch_member(local: &LocalMember) {
-    let LocalMember { replica, health, failed, sightings, clock, .. } = local;
-    Watcher::new(replica, health, sightings, Some(local)).run(failed, clock).await;
-}
-
-/// As [`watch_member`], for a replica without a data directory or a hook.
-pub async fn watch(replica: &Replica, health: &Health, failed: &Failed, sightings: &Sightings, clock: &Clock) {
-    Watcher::new(replica, health, sightings, None).run(failed, clock).await;
+    Watcher::new(local).run(&local.failed, &local.clock).await;
 }
 
 struct Watcher<'a> {
     replica: &'a Replica,
     health: &'a Health,
     sightings: &'a Sightings,
-    local: Option<&'a LocalMember>,
+    local: &'a LocalMember,
     since: BTreeMap<Problem, (Millis, Instant)>,
     tried: Option<Instant>,
     /// While this node is active: since when.
@@ -57,7 +51,8 @@ struct Watcher<'a> {
 }
 
 impl<'a> Watcher<'a> {
-    fn new(replica: &'a Replica, health: &'a Health, sightings: &'a Sightings, local: Option<&'a LocalMember>) -> Self {
+    fn new(local: &'a LocalMember) -> Self {
+        let LocalMember { replica, health, sightings, .. } = local;
         Self {
             replica,
             health,
@@ -112,8 +107,8 @@ impl<'a> Watcher<'a> {
         note_better_reached(facts, &mut self.better_reached);
         let this = facts.active_member().filter(|active| active.id == facts.me);
         self.tenure = this.map(|_| self.tenure.take().unwrap_or((now, Probation::default())));
-        self.brake.observe(facts, self.local.map_or(Duration::ZERO, |local| time_to_move(&local.config)), now);
-        let Some(local) = self.local else { return };
+        let local = self.local;
+        self.brake.observe(facts, time_to_move(&local.config), now);
         local.own_report.publish(self.replica, |report| report.hand_overs = self.brake.changes());
         if let (Some(this), Some((since, probation))) = (this, &mut self.tenure) {
             probation.observe(local, facts, this, now - *since).await;
@@ -138,14 +133,14 @@ impl<'a> Watcher<'a> {
         if trouble.is_some() && !this.leaves() && !self.is_still_due(successor).await {
             return;
         }
-        if let (Some(local), Some(why)) = (self.local, &trouble) {
-            probation.note_problem(local, facts, this, why).await;
+        if let Some(why) = &trouble {
+            probation.note_problem(self.local, facts, this, why).await;
         }
         self.tried = Some(Instant::now());
         // Old evidence counts only once, so two nodes cannot keep handing over to each other.
         self.better_reached.clear();
         let is_automatic = trouble.is_some();
-        let released = self.health.address_released(self.local.map_or(Duration::ZERO, LocalMember::hook_time));
+        let released = self.health.address_released(self.local.hook_time());
         if hand_over(self.replica, trouble, successor, released).await && is_automatic {
             self.brake.note_change();
         }

@@ -13,7 +13,7 @@ use raft::{Pace, Replica, Role};
 use std::sync::Arc;
 use std::time::Duration;
 use telemetry::Metrics;
-use tokio::sync::watch::{Receiver, Sender};
+use tokio::sync::watch::Receiver;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 use vip::Holding;
@@ -42,19 +42,6 @@ pub async fn watch(local: &LocalMember, metrics: &Metrics, promotion: Option<Lif
             following(LastService::default()).await;
         }
     }
-}
-
-/// As [`watch`], for a replica without a data directory or a virtual IP.
-pub async fn follow(replica: &Arc<Replica>, metrics: &Metrics, promotion: Option<String>) {
-    follow_roles(
-        replica,
-        metrics,
-        promotion.map(Life::from_reason),
-        LastService::default(),
-        replica.ledger().state().now(),
-        Sender::default().subscribe(),
-    )
-    .await;
 }
 
 async fn follow_roles(

@@ -51,17 +51,9 @@ const KINDS: [AlertKind; 7] = [
 /// The alerts that must be open. One without content stays as it is.
 type Wanted = BTreeMap<AlertKey, Option<NewAlert>>;
 
-/// Checks the nodes while this one is active. `conflict` is the other node that has served at the same time.
-pub async fn keep(replica: &Replica, conflict: &Mutex<Option<Conflict>>, sightings: &Sightings) {
-    observe(replica, conflict, sightings, &Twins::default()).await;
-}
-
-/// As [`keep`], with the alert about a twin.
+/// Checks the nodes while this one is active.
 pub async fn watch(local: &LocalMember) {
-    observe(&local.replica, &local.conflict, &local.sightings, &local.twins).await;
-}
-
-async fn observe(replica: &Replica, conflict: &Mutex<Option<Conflict>>, sightings: &Sightings, twins: &Twins) {
+    let LocalMember { replica, conflict, sightings, twins, .. } = local;
     let name = &replica.options().info.name;
     let started = Instant::now();
     let time = (Millis(0), started);

@@ -135,12 +135,6 @@ impl LogStore {
         Ok((Self { shared, queue: sender, longest: size - HEADER - MIN_ENTRY_ROOM }, thread))
     }
 
-    /// The indexes of the entries, oldest first.
-    #[must_use]
-    pub fn range(&self) -> Range<u64> {
-        self.shared.index.lock().range()
-    }
-
     /// The newest purged entry.
     #[must_use]
     pub fn purged(&self) -> Option<LogId> {

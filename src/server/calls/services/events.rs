@@ -138,7 +138,7 @@ fn seen(view: View<'_>, account: Option<AccountId>, after: u64) -> impl Iterator
     state.events(after).filter(of).filter(move |event| caller.rights.sees_event(event, state))
 }
 
-/// The values of [`event_message`], without copies of the texts.
+/// The values of an event's message, without copies of the texts.
 struct EventRow<'a> {
     view: View<'a>,
     event: &'a license::Event,
@@ -173,12 +173,6 @@ impl Row for EventRow<'_> {
             _ => Value::None,
         }
     }
-}
-
-/// An event as a message.
-#[must_use]
-pub fn event_message(state: &State, event: &license::Event) -> Event {
-    with_content(state, event, &event.message, event.values.as_deref())
 }
 
 fn with_content(state: &State, event: &license::Event, text: &str, values: Option<&EventValues>) -> Event {

@@ -39,7 +39,6 @@ mod vendors;
 pub use accounts::virtual_account_message;
 pub use api_clients::api_client_message;
 pub use backup::{backup_data, backup_name, manifest_message};
-pub use events::event_message;
 pub use rule_request::{rule_kind, seat_rule_kind};
 pub use users::{check_name, user_message};
 pub use vendors::read_vendor_string;

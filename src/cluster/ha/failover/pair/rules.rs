@@ -142,7 +142,7 @@ impl Rules {
             Some(PairMode::Strict) => false,
             Some(PairMode::Continue) => !view.leads && !peer_fences,
             // Without an agreement, the peer may still follow an earlier one.
-            Some(_) | None => true,
+            None => true,
         }
     }
 
