@@ -5,7 +5,7 @@
 
 use anyhow::Context;
 use central::Service;
-use central::admin::{AdminReply, AdminRequest, Caller, ShopReply, ShopRequest};
+use central::admin::{Caller, Reply, Request};
 use central::import::{Import, Reading};
 use central::serve::{Running, start};
 use documents::{Der, Digest};
@@ -44,18 +44,18 @@ async fn central(dir: &Path, customers: usize) -> anyhow::Result<(Running, reqwe
     let caller = Caller::operator("bench");
     let service = Service::create(dir, "Bench", None, &caller, wall_clock())?;
     let hash = Digest::of(TOKEN.as_bytes());
-    service.admin(&caller, AdminRequest::CreateBillingToken { id: TOKEN.into(), description: String::new(), hash })?;
+    service.request(&caller, Request::CreateBillingToken { id: TOKEN.into(), description: String::new(), hash })?;
     let password_hash = Passwords::default().hash("ann", PASSWORD.to_owned().into(), 8).await?;
-    service.admin(
+    service.request(
         &caller,
-        AdminRequest::CreateUser { name: "ann".into(), smart_account: None, password_hash, must_change: false },
+        Request::CreateUser { name: "ann".into(), smart_account: None, password_hash, must_change: false },
     )?;
     let last_day = |n: usize| wall_clock()().plus((1 + n as u64 % 365) * Millis::DAY).day();
     let rows: String = (0..10 * customers).map(|n| format!("C{},I{n},S,S,1,{}\n", n / 10, last_day(n))).collect();
     let file = Der(format!("Customer,Reference,License,License name,Quantity,Last day\n{rows}").into());
-    let reply = service
-        .admin(&caller, ShopRequest::Import(Import { file, reading: Reading::default(), dry_run: false }).into())?;
-    anyhow::ensure!(matches!(&reply, AdminReply::Shop(ShopReply::Import(report)) if report.imported), "{reply:?}");
+    let reply =
+        service.request(&caller, Request::Import(Import { file, reading: Reading::default(), dry_run: false }))?;
+    anyhow::ensure!(matches!(&reply, Reply::Import(report) if report.imported), "{reply:?}");
     let tls = pki::tls::client_config([service.keys().root()])?;
     let client = reqwest::Client::builder()
         .tls_backend_preconfigured(tls)

@@ -4,7 +4,7 @@
 //! both and would flatter the ratio.
 
 use central::Service;
-use central::admin::{AdminReply, Caller, ShopReply, ShopRequest};
+use central::admin::{Caller, Reply, Request};
 use central::import::{Import, Reading};
 use documents::Der;
 use rustix::time::{ClockId, clock_gettime};
@@ -44,9 +44,9 @@ fn measure((name, row): (&str, Row), rows: usize) -> anyhow::Result<Vec<f64>> {
     for known in [0, rows as u64] {
         let import = Import { file: Der(file.clone().into()), reading: Reading::default(), dry_run: false };
         let start = (Instant::now(), cpu());
-        let reply = service.admin(&caller, ShopRequest::Import(import).into())?;
+        let reply = service.request(&caller, Request::Import(import))?;
         times.extend([start.0.elapsed(), Duration::try_from(cpu() - start.1)?].map(|time| time.as_secs_f64()));
-        let done = matches!(&reply, AdminReply::Shop(ShopReply::Import(r)) if name == TOO_MANY || !r.is_refused() && r.known_rows == known);
+        let done = matches!(&reply, Reply::Import(r) if name == TOO_MANY || !r.is_refused() && r.known_rows == known);
         anyhow::ensure!(done, "{reply:?}");
     }
     Ok(times)

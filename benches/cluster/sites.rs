@@ -2,7 +2,7 @@
 
 use super::system::{self, System};
 use anyhow::{Context, Result};
-use central::admin::{AdminRequest, Entitle};
+use central::admin::{Request, SetLicense};
 use central::serve;
 use documents::BillingKind;
 use serde_json::Value;
@@ -98,26 +98,22 @@ fn entitle(system: &System, accounts: usize) -> Result<()> {
     // Opening the store here would upgrade it to a format that an older binary cannot read.
     let dir = system.demo().join("central");
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let send = |request: &AdminRequest| runtime.block_on(serve::ask(&dir, request));
+    let send = |request: &Request| runtime.block_on(serve::request(&dir, request));
     let virtual_accounts = (0..accounts).map(site).collect();
-    let create = AdminRequest::CreateAccount { smart_account: SMART_ACCOUNT.into(), virtual_accounts };
+    let create = Request::CreateAccount { smart_account: SMART_ACCOUNT.into(), virtual_accounts };
     system.until("a response from central", |_| send(&create).ok())?;
     for n in 0..accounts {
         for license in 0..LICENSES_PER_ACCOUNT {
-            let entitle = Entitle {
+            let entitle = SetLicense {
                 smart_account: SMART_ACCOUNT.into(),
                 virtual_account: site(n),
                 tag: tag(n, license),
-                name: format!("Site {n} License {license}"),
-                quantity: if license % 5 == 4 { 10 } else { 100_000 },
-                term_start: None,
-                term_end: None,
-                billing: if license % 2 == 0 { BillingKind::Prepaid } else { BillingKind::Usage },
-                export_controlled: false,
-                covered_by: None,
-                policy: Default::default(),
+                name: Some(format!("Site {n} License {license}")),
+                quantity: Some(if license % 5 == 4 { 10 } else { 100_000 }),
+                billing: Some(if license % 2 == 0 { BillingKind::Prepaid } else { BillingKind::Usage }),
+                ..SetLicense::default()
             };
-            send(&AdminRequest::Entitle(entitle))?;
+            send(&Request::SetLicense(entitle))?;
         }
     }
     Ok(())

@@ -1,7 +1,7 @@
 //! Backups while central runs: one for a caller on request, and an encrypted file each day.
 
 use crate::caller::Caller;
-use crate::events::plain_events_after;
+use crate::events::events_after;
 use crate::founding::{Founding, make_private_folder, need_finished};
 use crate::issuing::ISSUING_CA_CHANGED;
 use crate::keys::Keys;
@@ -101,7 +101,7 @@ pub fn read_copy(dir: &Path) -> Result<CentralBackup> {
     capture(&store.reader()?, dir).map_err(refusal)
 }
 
-/// The released request, in which central itself writes the copy.
+/// Central itself writes the copy.
 pub fn back_up(snapshot: &Snapshot, to: &Path) -> Result<String> {
     if backup::is_private_directory(to) {
         return Err(refusal(format!("{} cannot be used: {}", to.display(), backup::PRIVATE_DIRECTORY)));
@@ -177,7 +177,7 @@ fn backup_label(snapshot: &Snapshot, now: Millis) -> Result<String> {
     let today = machine::date(now);
     let issuing = snapshot.meta()?.issuing;
     let has_new_keys = issuing > 1
-        && plain_events_after(snapshot, 0, u64::MAX)?
+        && events_after(snapshot, 0, u64::MAX)?
             .iter()
             .any(|event| event.kind == ISSUING_CA_CHANGED && machine::date(event.at) == today);
     Ok(if has_new_keys { format!("{today}_issuing-ca-{issuing:02}") } else { today })

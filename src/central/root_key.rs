@@ -15,7 +15,6 @@ const LABEL: &str = "VENDOR ROOT PARAMETERS";
 
 /// Why a file cannot start a new central.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum RootKeyError {
     #[error("the key is encrypted, and the passphrase is missing or wrong")]
     Encrypted,

@@ -1,7 +1,7 @@
 //! Opens central's ports: documents, pages and the REST API over HTTPS, and the operator's requests over a Unix
 //! socket in central's folder.
 
-use crate::api::{AdminReply, AdminRequest, Reply, Request, answer_at};
+use crate::api::{Reply, Request, answer_at};
 use crate::backups::take_backup;
 use crate::caller::Caller;
 use crate::jobs::{deliver_events, deliver_to_cluster, follow_cluster_ca, run_daily_backups, run_timer};
@@ -23,7 +23,7 @@ use axum::routing::{get, post};
 use axum::serve::IncomingStream;
 use axum::{Router, middleware};
 use backup::CentralBackup;
-use documents::{INTRODUCTION_PATH, Introduction, MAX_DOCUMENT_BYTES, RefusalReason};
+use documents::{Der, INTRODUCTION_PATH, Introduction, MAX_DOCUMENT_BYTES, RefusalReason};
 use machine::Clock;
 use net::{Kind, Limits, Problem, recognise, serve_plain, serve_tls};
 use pki::tls;
@@ -76,17 +76,8 @@ pub struct Running {
 }
 
 impl Running {
-    /// Also serves the metrics at this address, without TLS and without a token.
-    ///
-    /// # Errors
-    /// When the address cannot be bound.
-    pub async fn serve_metrics(&mut self, listen: SocketAddr) -> Result<SocketAddr, ServeError> {
-        let (tcp, address) = bind(listen).await?;
-        self.tasks.spawn(serve_plain(tcp, self.metrics.clone(), LIMITS, self.stop.clone()));
-        Ok(address)
-    }
-
-    /// As [`Self::serve_metrics`], but central goes on without the port while it cannot be bound.
+    /// Also serves the metrics at this address, without TLS and without a token. Central goes on without the port while
+    /// it cannot be bound.
     pub fn serve_metrics_when_free(&mut self, listen: SocketAddr) {
         let metrics = self.metrics.clone();
         let stop = self.stop.clone();
@@ -237,14 +228,6 @@ pub fn socket_path(dir: &Path) -> PathBuf {
 /// Sends an operator's request to the central that serves `dir`.
 ///
 /// # Errors
-/// When central refuses or does not answer.
-pub async fn ask(dir: &Path, request: &AdminRequest) -> Result<AdminReply, ServeError> {
-    Ok(self::request(dir, &request.clone().into()).await?.into_admin()?)
-}
-
-/// [`ask`] for any request.
-///
-/// # Errors
 /// When central refuses the request, or cannot be reached.
 pub async fn request(dir: &Path, request: &Request) -> Result<Reply, ServeError> {
     let response = post_to_socket(dir, ADMIN_PATH, request).await?;
@@ -294,7 +277,8 @@ fn unanswered<E: ToString>(dir: &Path) -> impl Fn(E) -> ServeError {
 }
 
 async fn introduce(State((shared, clock)): State<(Shared, Clock)>) -> impl IntoResponse {
-    ([(header::CACHE_CONTROL, "no-store")], axum::Json(Introduction::new(shared.service.keys().root(), clock())))
+    let introduction = Introduction { root: Der(shared.service.keys().root().to_vec()), time: clock() };
+    ([(header::CACHE_CONTROL, "no-store")], axum::Json(introduction))
 }
 
 async fn answer(State(shared): State<Shared>, parts: Parts, request: Bytes) -> Result<Response, Problem> {

@@ -1,6 +1,6 @@
 //! What all entry points of a running central share: the service, its failure, and the limits for each source.
 
-use crate::api::{AdminReply, AdminRequest, OperateRequest, Reply, Request, ShopRequest, answer_for};
+use crate::api::{Reply, Request, answer_for};
 use crate::caller::Caller;
 use crate::jobs::{call_cluster, send_test_event};
 use crate::refusal::{CentralError, Refusal};
@@ -44,30 +44,22 @@ impl Shared {
         self.read(load_settings).await.ok()
     }
 
-    /// [`Self::request`] for an [`AdminRequest`].
-    pub async fn admin(&self, caller: Caller, request: AdminRequest) -> Result<AdminReply, Problem> {
-        let reply = self.request(caller, request.into()).await?;
-        reply.into_admin().map_err(|error| Problem::failed(error.to_string()))
-    }
-
     /// Carries out an administrative request.
     pub async fn request(&self, caller: Caller, request: Request) -> Result<Reply, Problem> {
         // It waits for another server, which nothing in the service may do.
-        if let (Request::Admin(AdminRequest::Shop(ShopRequest::TestWebhook { name })), None) =
-            (&request, &caller.smart_account)
-        {
-            return send_test_event(self, name.clone()).await.map(Reply::Admin);
+        if let (Request::TestWebhook { name }, None) = (&request, &caller.smart_account) {
+            return send_test_event(self, name.clone()).await;
         }
-        if let (Request::Hosting(request), None) = (&request, &caller.smart_account)
-            && let Some(reply) = call_cluster(self, &caller, request).await?
+        if caller.smart_account.is_none()
+            && let Some(reply) = call_cluster(self, &caller, &request).await?
         {
             return Ok(reply);
         }
         let changes_certificate = match &request {
-            Request::Admin(AdminRequest::Operate(OperateRequest::SetSettings(values))) => {
+            Request::SetSettings(values) => {
                 values.iter().any(|(key, _)| [PUBLIC_HOST.key, FORMER_HOSTS.key].contains(&key.as_str()))
             }
-            request => matches!(request, Request::Admin(AdminRequest::UseIssuing { .. })),
+            request => matches!(request, Request::UseIssuing { .. }),
         };
         let reply = self.run(move |service| service.request(&caller, request)).await?;
         if changes_certificate {

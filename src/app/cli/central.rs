@@ -29,10 +29,7 @@ mod webhook;
 use super::Context;
 use super::error::CliError;
 use super::output::{Format, Row, cell, print_one, put};
-use central::admin::{
-    AdminReply, AdminRequest, Caller, CustomerDetails, CustomerReply, CustomerRequest, Reply, Request, SalesReply,
-    SalesRequest,
-};
+use central::admin::{Caller, CustomerDetails, Reply, Request};
 use central::serve::ServeError;
 use central::{CentralError, Keys, Service, StoreError, serve};
 use clap::Subcommand;
@@ -172,7 +169,7 @@ async fn dispatch(args: Args, context: &Context) -> Result<(), CliError> {
         Command::Catalog(args) => catalog::run(dir, args, format).await,
         Command::Renewals(args) => overview::renewals(dir, args, format).await,
         Command::Entitle(args) => entitle::run(dir, *args, format).await,
-        Command::Usage => print::list(format, ask(dir, AdminRequest::Metered).await?),
+        Command::Usage => print::list(format, ask(dir, Request::Metered).await?),
         Command::OldLicense(args) => old_license::run(dir, args, format).await,
         Command::Order(args) => order::run(dir, args, format).await,
         Command::Subscription(args) => subscription::run(dir, args, format).await,
@@ -267,7 +264,7 @@ async fn answer(dir: &Path, args: &AnswerArgs, format: Format) -> Result<(), Cli
         move |e: std::io::Error| CliError::failed(what).because(e.to_string())
     };
     let document = super::files::signed(&args.request)?;
-    let AdminReply::Document(response) = ask(dir, AdminRequest::Answer { document }).await? else {
+    let Reply::Document(response) = ask(dir, Request::Answer { document }).await? else {
         return Err(unexpected());
     };
     let file = std::fs::OpenOptions::new().write(true).create_new(true).open(&args.response);
@@ -275,16 +272,16 @@ async fn answer(dir: &Path, args: &AnswerArgs, format: Format) -> Result<(), Cli
     written
         .map_err(io("cannot write", &args.response))
         .map_err(|e| e.hint("use a new file name and run the same command again: the response will be the same"))?;
-    let next = match ask(dir, AdminRequest::CheckResponse { document: response }).await? {
-        AdminReply::Done(warning) if !warning.is_empty() => warning,
+    let next = match ask(dir, Request::CheckResponse { document: response }).await? {
+        Reply::Done(warning) if !warning.is_empty() => warning,
         _ => "Import it on the on-prem server.".to_owned(),
     };
     let sentence = format!("Wrote the response to {}. {next}", args.response.display());
-    done(format, AdminReply::Done(sentence))
+    done(format, Reply::Done(sentence))
 }
 
 /// Carries out `request` on the store, or sends it to the central that is using the store.
-async fn send(dir: &Path, request: Request) -> Result<Reply, CliError> {
+async fn ask(dir: &Path, request: Request) -> Result<Reply, CliError> {
     match open(dir).await {
         Ok(service) => service.request(&caller(), request).map_err(|e| failed(&e)),
         Err(CentralError::Store(StoreError::Locked(_))) if !nobody_serves(dir) => {
@@ -294,28 +291,13 @@ async fn send(dir: &Path, request: Request) -> Result<Reply, CliError> {
     }
 }
 
-async fn ask(dir: &Path, request: AdminRequest) -> Result<AdminReply, CliError> {
-    ask_any(dir, request.into()).await
-}
-
-/// [`send`] for a request whose reply is an [`AdminReply`].
-async fn ask_any(dir: &Path, request: Request) -> Result<AdminReply, CliError> {
-    let Reply::Admin(reply) = send(dir, request).await? else { return Err(unexpected()) };
-    Ok(reply)
-}
-
 /// The details of these customers, in the same order.
 async fn details(dir: &Path, ids: impl Iterator<Item = Option<u64>>) -> Result<Vec<CustomerDetails>, CliError> {
-    let request = CustomerRequest::Details { ids: ids.map(Option::unwrap_or_default).collect() };
-    let Reply::Customer(CustomerReply::Details(all)) = send(dir, request.into()).await? else {
+    let request = Request::CustomerDetails { ids: ids.map(Option::unwrap_or_default).collect() };
+    let Reply::Details(all) = ask(dir, request).await? else {
         return Err(unexpected());
     };
     Ok(all)
-}
-
-async fn sales(dir: &Path, request: SalesRequest) -> Result<SalesReply, CliError> {
-    let AdminReply::Sales(reply) = ask(dir, AdminRequest::Sales(request)).await? else { return Err(unexpected()) };
-    Ok(reply)
 }
 
 /// Opens the store, and waits while another command uses it, or a central that is starting or stopping.

@@ -12,8 +12,7 @@ use super::scene::Scene;
 use super::vendor::{LICENSES, Vendor, policy};
 use anyhow::{Context, Result};
 use central::admin::{
-    AdminRequest, Booking, Caller, Day, OrderAction, SalesRequest, SetCatalog, SubscriptionItem, SubscriptionState,
-    SubscriptionStatus,
+    Caller, Day, OrderAction, Request, SetCatalog, SubscriptionItem, SubscriptionState, SubscriptionStatus,
 };
 use customers::Customers;
 use example_corp::{BRANCH_LICENSES, ExampleCorp};
@@ -68,7 +67,7 @@ impl Past {
         for (tag, name) in LICENSES.map(|(tag, name, _)| (tag, name)).into_iter().chain(BRANCH_LICENSES) {
             let entry =
                 SetCatalog { tag: tag.into(), name: Some(name.into()), policy: policy(tag), ..SetCatalog::default() };
-            vendor.ask(AdminRequest::Sales(SalesRequest::SetCatalog(entry)))?;
+            vendor.ask(Request::SetCatalog(entry))?;
         }
         let root = VendorRoot::from_file(&scene.vendor_root())?;
         Ok(Self { vendor, root, product_url: scene.plan.product_url(), today, time, clock })
@@ -83,11 +82,19 @@ impl Past {
     fn sell(&self, customer: &str, subscription: &str, items: &[(&str, u64)], last_day: i64) -> Result<()> {
         self.step();
         let last_moment = Millis(self.today.0.saturating_add_signed(last_day * Millis::DAY.cast_signed()));
-        let items = items.iter().map(|&(tag, quantity)| SubscriptionItem::new(tag.into(), quantity));
-        let mut state = SubscriptionState::new(SubscriptionStatus::Active, items.collect());
-        state.customer_name = Some(customer.into());
-        state.paid_until = Some(Day::of(last_moment));
-        self.vendor.ask(Booking::from(OrderAction::Set(subscription.into(), state)).into()).map(drop)
+        let items = items.iter().map(|&(tag, quantity)| SubscriptionItem { tag: tag.into(), quantity });
+        let state = SubscriptionState {
+            customer: None,
+            customer_name: Some(customer.into()),
+            virtual_account: None,
+            items: items.collect(),
+            status: SubscriptionStatus::Active,
+            paid_until: Some(Day::of(last_moment)),
+            perpetual: false,
+            ends: false,
+            event_time: None,
+        };
+        self.vendor.ask(Request::Book(OrderAction::Set(subscription.into(), state).into())).map(drop)
     }
 }
 

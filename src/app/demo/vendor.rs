@@ -3,7 +3,7 @@
 use super::plan::Plan;
 use anyhow::Result;
 use central::Service;
-use central::admin::{AdminReply, AdminRequest, Caller, PolicyChange, SetLicense};
+use central::admin::{Caller, PolicyChange, Reply, Request, SetLicense};
 use documents::BillingKind;
 use license::{Copies, CountedBy, MIN_PASSWORD_BYTES, OverUse};
 use machine::Clock;
@@ -62,15 +62,15 @@ impl Vendor {
         Ok(Self { central: Service::create(&plan.central_dir(), "Example Vendor", None, &caller, clock)?, caller })
     }
 
-    pub fn ask(&self, request: AdminRequest) -> Result<AdminReply> {
-        Ok(self.central.admin(&self.caller, request)?)
+    pub fn ask(&self, request: Request) -> Result<Reply> {
+        Ok(self.central.request(&self.caller, request)?)
     }
 
     /// Creates the user [`OPERATOR`], and returns the password.
     pub async fn add_operator(&self) -> Result<String> {
         let password = pki::random::token();
         let password_hash = Passwords::default().hash(OPERATOR, password.clone().into(), MIN_PASSWORD_BYTES).await?;
-        self.ask(AdminRequest::CreateUser {
+        self.ask(Request::CreateUser {
             name: OPERATOR.into(),
             smart_account: None,
             password_hash,
@@ -81,7 +81,7 @@ impl Vendor {
 
     pub fn add_customer(&self, name: &str) -> Result<()> {
         let virtual_accounts = vec![VIRTUAL_ACCOUNT.into()];
-        self.ask(AdminRequest::CreateAccount { smart_account: name.into(), virtual_accounts }).map(drop)
+        self.ask(Request::CreateAccount { smart_account: name.into(), virtual_accounts }).map(drop)
     }
 
     /// Adds the customer whose cluster the demo runs.
@@ -89,7 +89,7 @@ impl Vendor {
         self.add_customer(SMART_ACCOUNT)?;
         for (tag, name, quantity) in LICENSES {
             let policy = policy(tag);
-            self.ask(AdminRequest::SetLicense(SetLicense {
+            self.ask(Request::SetLicense(SetLicense {
                 smart_account: SMART_ACCOUNT.into(),
                 virtual_account: VIRTUAL_ACCOUNT.into(),
                 tag: tag.into(),

@@ -1,6 +1,6 @@
 //! Central's statement of whose account this is, for a central that has lost its records.
 
-use super::{Body, DocumentError, Unverified, VERSION};
+use super::{Body, DocumentError, Unverified};
 use license::Millis;
 use serde::{Deserialize, Serialize};
 
@@ -9,9 +9,8 @@ use serde::{Deserialize, Serialize};
 ///
 /// It has no time of issue, so it keeps its bytes while nothing changes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Attestation {
-    version: u32,
+    pub version: u32,
     pub server: String,
     /// The id in the certificate of the account CA.
     pub account_id: u64,
@@ -31,26 +30,6 @@ impl Body for Attestation {
 }
 
 impl Attestation {
-    #[must_use]
-    pub fn new(
-        server: &str,
-        account_id: u64,
-        registered: Millis,
-        owner: &super::Owner,
-        external_id: Option<String>,
-    ) -> Self {
-        Self {
-            version: VERSION,
-            server: server.to_owned(),
-            account_id,
-            registered,
-            virtual_account_id: owner.virtual_account_id,
-            smart_account: owner.smart_account.clone(),
-            virtual_account: owner.virtual_account.clone(),
-            external_id,
-        }
-    }
-
     /// # Errors
     /// When no central with this vendor root has signed the document.
     pub fn verify(document: &str, root: &[u8], at: Millis) -> Result<Self, DocumentError> {

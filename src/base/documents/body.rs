@@ -2,10 +2,10 @@
 //! left out while it is empty: after an update, the bytes of an outstanding request must be the same. A field that the
 //! other side must understand needs a new version, which only the documents with this field have.
 
-use super::LicenseTerms;
+use super::{Credentials, LicenseTerms, Location, Owner, Reconnection};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as B64;
-use license::{Digest32, LIVES, Proofs, RESTORE_MARK_SHIFT, Receipts, Udi, UsageRecord};
+use license::{Digest32, LIVES, Proofs, RESTORE_MARK_SHIFT, Receipts, TermEnds, Udi, UsageRecord};
 use pki::jws::Jwk;
 use pki::sha256;
 use schemars::JsonSchema;
@@ -139,6 +139,14 @@ pub struct SignedRequest {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub proof: Option<Proof>,
     pub by: ServerSignature,
+    /// The certificate of the TLS issuer that the server's products trust. This and the following fields let central
+    /// recover records that it has lost. They are beside the text, so an outstanding request keeps its digest.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tls_issuer: Option<Der>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reconnection: Option<Reconnection>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub credentials: Option<Credentials>,
 }
 
 /// Proof of a registration code.
@@ -203,6 +211,17 @@ pub struct RegistrationResponse {
     pub time: u64,
     #[serde(default, skip_serializing_if = "Proofs::is_empty")]
     pub proofs: Proofs,
+    /// `None` from an older central.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub owner: Option<Owner>,
+    #[serde(default, skip_serializing_if = "TermEnds::is_empty")]
+    pub term_ends: TermEnds,
+    /// A signed [`super::Attestation`], which the server keeps.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub attestation: Option<String>,
+    /// The vendor root. An air-gapped server knows only its hash until now.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub root: Option<Der>,
 }
 
 /// The usage of an account at the time `cut`. Signed with the signer key of the account.
@@ -237,26 +256,11 @@ pub struct SyncRequest {
     /// still use them.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub freed_early: BTreeMap<String, u64>,
-}
-
-/// A [`SyncRequest`] with the fields that it cannot get, because callers build it. An older central ignores them.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct FullSyncRequest {
-    #[serde(flatten)]
-    pub request: SyncRequest,
     /// By tag.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub shortfalls: BTreeMap<String, license::Shortfall>,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub advice: BTreeMap<String, license::VendorAdvice>,
-}
-
-impl FullSyncRequest {
-    #[must_use]
-    pub const fn new(request: SyncRequest, shortfalls: BTreeMap<String, license::Shortfall>) -> Self {
-        Self { request, shortfalls, advice: BTreeMap::new() }
-    }
 }
 
 /// The usage records of one product.
@@ -325,6 +329,20 @@ pub struct SyncResponse {
     /// What the vendor has sold, signed for products.
     #[serde(default, skip_serializing_if = "Proofs::is_empty")]
     pub proofs: Proofs,
+    /// `None` from an older central, and for a closed account.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub owner: Option<Owner>,
+    #[serde(default, skip_serializing_if = "TermEnds::is_empty")]
+    pub term_ends: TermEnds,
+    /// Central has no record of the synchronizations after this sequence number, and asks for their usage records.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lost_after: Option<u64>,
+    /// A signed [`super::Attestation`], which the server keeps.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub attestation: Option<String>,
+    /// Only from a central that has moved.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub location: Option<Location>,
 }
 
 fn moment(ms: u64) -> Option<jiff::Timestamp> {
@@ -351,7 +369,6 @@ body! {
     RegistrationRequest = "licraft-account-registration-request", true;
     RegistrationResponse = "licraft-account-registration-response", false;
     SyncRequest = "licraft-sync-request", true;
-    FullSyncRequest = "licraft-sync-request", true;
     SyncResponse = "licraft-sync-response", false;
 }
 

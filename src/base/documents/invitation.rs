@@ -1,7 +1,7 @@
 //! One string with all that a server needs to get a customer's licenses from a vendor.
 //!
-//! The data of the usual, short form is the byte [`SHORT`], the SHA-256 of the vendor root, the code, and the texts. The
-//! long form, which is the only one that release 0.6.0 reads, has the texts and then the whole root.
+//! Its data is the byte [`SHORT`], the SHA-256 of the vendor root, the code, and the texts. Releases 0.6.0 and 0.7.0 have
+//! also issued a long form, which has the texts and then the whole root. That form is only read.
 
 use crate::{VendorString, pasted, vendor_string};
 use pki::registration::RegistrationCode;
@@ -20,7 +20,6 @@ const PLACE_CHECK: usize = 2;
 
 /// An invitation: `licraft+invite://HOST:PORT/DATA`. It is a secret, because it contains a registration code.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Invitation {
     /// The `https` URL of central.
     pub url: String,
@@ -35,7 +34,6 @@ pub struct Invitation {
 
 /// Why a text is not an invitation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum InvitationError {
     #[error("it is incomplete, or a character was changed; copy the whole invitation again")]
     Damaged,
@@ -52,22 +50,16 @@ pub enum InvitationError {
 }
 
 impl Invitation {
-    /// The long form.
     #[must_use]
     pub fn new(vendor: VendorString, code: RegistrationCode, smart_account: &str, virtual_account: &str) -> Self {
         Self {
             url: vendor.url,
             root_hash: sha256(&vendor.root),
-            root: Some(vendor.root),
+            root: None,
             code,
             smart_account: smart_account.to_owned(),
             virtual_account: virtual_account.to_owned(),
         }
-    }
-
-    #[must_use]
-    pub fn short(self) -> Self {
-        Self { root: None, ..self }
     }
 
     /// Shows a reader whose invitation it is. It lacks the brackets of an IPv6 address, which a shell would expand.
@@ -78,11 +70,6 @@ impl Invitation {
 
     fn encode(&self) -> Vec<u8> {
         let exact_place = pasted::place(&self.url);
-        if let Some(root) = &self.root {
-            let texts =
-                [exact_place, &self.code.to_string(), &self.smart_account, &self.virtual_account, ""].join("\n");
-            return [texts.as_bytes(), root].concat();
-        }
         let place = self.place();
         let mut texts = vec![self.smart_account.as_str(), &self.virtual_account];
         if exact_place != place.to_ascii_lowercase() {
@@ -121,7 +108,8 @@ impl Invitation {
         let virtual_account = text()?;
         let root = parts.next()?;
         ca::certificate_key(root).ok()?;
-        Some(Self::new(VendorString::new(&url, root), code, smart_account, virtual_account))
+        let invitation = Self::new(VendorString::new(&url, root), code, smart_account, virtual_account);
+        Some(Self { root: Some(root.to_vec()), ..invitation })
     }
 }
 
@@ -163,7 +151,7 @@ impl FromStr for Invitation {
         }
         let mut found = candidates.iter().filter_map(|candidate| Self::decode(candidate));
         let first = found.next().ok_or(InvitationError::Damaged)?;
-        if found.any(|other| other.short() != first.clone().short()) {
+        if found.any(|other| other.to_string() != first.to_string()) {
             return Err(InvitationError::Several);
         }
         Ok(first)
@@ -174,15 +162,30 @@ impl FromStr for Invitation {
 mod tests {
     use super::*;
 
+    /// One invitation in both forms, from the binary of release 0.7.0.
+    const SHORT_OF_0_7: &str = "\
+        licraft+invite://central.example.com:38473/ARv7eOF5s3qpRMvFvBAn46-3TuU7VNfbWuxkfNu7Ea1O8mlHldRo9KCBOeA3MB5Od\
+        VMrF78VIUV4YW1wbGUKRGVmYXVsdMY5OT4";
+    const LONG_OF_0_7: &str = "\
+        licraft+invite://central.example.com:38473/Y2VudHJhbC5leGFtcGxlLmNvbTozODQ3MwpZOU1NLUY1RU0tRDNUQS0xMDlTLVcwV\
+        kstMDdKRS1FTjlKLVA1WFoKRXhhbXBsZQpEZWZhdWx0CjCCAZowggE_oAMCAQICEGZzG077M4tQojkWxG3sGG0wCgYIKoZIzj0EAwIwGzEZM\
+        BcGA1UEAwwQVGVzdCBWZW5kb3IgUm9vdDAgFw0yNzAxMDcwOTU5NTVaGA8yMDU2MTIzMTA5NTk1NVowGzEZMBcGA1UEAwwQVGVzdCBWZW5kb\
+        3IgUm9vdDBZMBMGByqGSM49AgEGCCqGSM49AwEHA0IABFMotfvfc1dm1B5InPlw0C7CJBp1ELzbO5em72lwpI9xGMN_Y9iomXwFCusAEjuYr\
+        X67YJrTOXewbNKFisWm7jKjYzBhMB8GA1UdIwQYMBaAFKstAFMY4sOlbNIGVL_91Kaou-E1MA4GA1UdDwEB_wQEAwIBhjAdBgNVHQ4EFgQUq\
+        y0AUxjiw6Vs0gZUv_3Upqi74TUwDwYDVR0TAQH_BAUwAwEB_zAKBggqhkjOPQQDAgNJADBGAiEA5c0arW3ccsMM0q7fs2xQbWlDJ00WR5p1z\
+        NyBq7T3aN4CIQCzK6q27Q9IcsgzuvCktX55rNmDIB_rgjAufjCnMJ4dpVqcHMo";
+
     fn example(url: &str, smart_account: &str, virtual_account: &str) -> Invitation {
         let root = ca::Authority::self_signed("Acme Vendor Root", 1, license::Millis(1 << 40)).unwrap();
         let vendor = VendorString::new(url, root.cert_der());
         Invitation::new(vendor, RegistrationCode::generate(), smart_account, virtual_account)
     }
 
-    fn examples() -> [Invitation; 3] {
-        let odd = example("https://[fd00::1]:9444/my-Central/", "Müller & O'Neil / $HOME", "R&D “West”");
-        [odd.clone(), odd.short(), example("https://central.example.com:9444", "Example", "Default").short()]
+    fn examples() -> [Invitation; 2] {
+        [
+            example("https://[fd00::1]:9444/my-Central/", "Müller & O'Neil / $HOME", "R&D “West”"),
+            example("https://central.example.com:9444", "Example", "Default"),
+        ]
     }
 
     #[test]
@@ -212,7 +215,7 @@ mod tests {
 
     #[test]
     fn a_truncated_or_changed_invitation_is_refused() {
-        for whole in examples().map(|invitation| invitation.to_string()) {
+        for whole in examples().iter().map(Invitation::to_string).chain([LONG_OF_0_7.to_owned()]) {
             for at in SCHEME.len()..whole.len() {
                 // The first bit of a digit is data, even in the last one. The case of a host does not matter.
                 let other = if ('A'..='f').contains(&char::from(whole.as_bytes()[at])) { '9' } else { 'A' };
@@ -224,9 +227,19 @@ mod tests {
     }
 
     #[test]
+    fn both_released_forms_are_read() {
+        let short: Invitation = SHORT_OF_0_7.parse().unwrap();
+        let long: Invitation = LONG_OF_0_7.parse().unwrap();
+        assert_eq!(short.to_string(), SHORT_OF_0_7);
+        assert_eq!(long.root.as_deref().map(sha256), Some(short.root_hash));
+        assert_eq!(Invitation { root: None, ..long.clone() }, short);
+        assert_eq!(format!("{LONG_OF_0_7}\n{SHORT_OF_0_7}").parse(), Ok(long));
+    }
+
+    #[test]
     fn other_strings_are_recognized() {
-        let [long, short, other] = examples();
-        assert_eq!(format!("{long}\n{short}").parse(), Ok(long.clone()));
+        let long: Invitation = LONG_OF_0_7.parse().unwrap();
+        let [short, other] = examples();
         for (text, error) in [
             (VendorString::new(&long.url, &long.root.unwrap()).to_string(), InvitationError::VendorString),
             (short.code.to_string(), InvitationError::RegistrationCode),

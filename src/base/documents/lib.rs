@@ -16,8 +16,8 @@ pub use attestation::Attestation;
 pub use body::*;
 pub use introduction::{INTRODUCTION_PATH, Introduction};
 pub use invitation::{Invitation, InvitationError};
-pub use owner::{Location, Owner, WithOwner};
-pub use recovery::{AccountClaim, Credentials, Reconnection, Recovery};
+pub use owner::{Location, Owner};
+pub use recovery::{AccountClaim, Credentials, Reconnection};
 pub use refusal::RefusalReason;
 pub use terms::{BillingKind, LicenseTerms, TermTerms};
 pub use vendor_string::VendorString;
@@ -170,7 +170,8 @@ impl SignedRequest {
         before: Vec<FormerKey>,
     ) -> Result<Self, PkiError> {
         let signature = B64.encode(server.sign(request.as_bytes())?);
-        Ok(Self { request, proof, by: ServerSignature { key: server.public_key().to_jwk(), before, signature } })
+        let by = ServerSignature { key: server.public_key().to_jwk(), before, signature };
+        Ok(Self { request, proof, by, tls_issuer: None, reconnection: None, credentials: None })
     }
 
     /// The digest of the request. It stays the same when the server's key is replaced.
@@ -349,7 +350,7 @@ pub fn addressee(response: &[u8]) -> Result<String, DocumentError> {
 /// # Errors
 /// When this is not such a response.
 pub fn offered_root(response: &[u8]) -> Result<Option<Vec<u8>>, DocumentError> {
-    Ok(Unverified::parse(response)?.claims::<WithOwner<RegistrationResponse>>()?.root.map(|root| root.0))
+    Ok(Unverified::parse(response)?.claims::<RegistrationResponse>()?.root.map(|root| root.0))
 }
 
 impl<T: Response> Verified<T> {
@@ -411,6 +412,8 @@ mod tests {
             conversions: vec![],
             freed_early: Default::default(),
             keys: None,
+            shortfalls: Default::default(),
+            advice: Default::default(),
         }
     }
 
@@ -431,6 +434,24 @@ mod tests {
         assert_eq!(text(&request()), expected);
         let digest = Digest::of(expected.as_bytes());
         assert_eq!(digest.to_string(), "0312609fc27a2b91e4aa3717d069dbc84935b5acbcb9dca547980d5949e57ac1");
+    }
+
+    /// The next request names the digest of a response, so a response keeps the order of its fields, too.
+    #[test]
+    fn the_later_fields_have_the_order_of_release_0_7() {
+        fn check<T: Body>(released: &str) {
+            assert_eq!(text(&serde_json::from_str::<T>(released).unwrap()), released);
+        }
+        let start = format!(r#""version":1,"request":"{}","server":"00ff","account":"A""#, "ab".repeat(32));
+        let owner = r#""owner":{"smart_account_id":1,"smart_account":"S","virtual_account_id":2,"virtual_account":"V"},"term_ends":{"T":[]}"#;
+        check::<SyncResponse>(&format!(
+            r#"{{{start},"seq":1,"entitlements":[],"time":1,{owner},"lost_after":1,"attestation":"a","location":{{"url":"u","former_urls":[]}}}}"#
+        ));
+        check::<RegistrationResponse>(&format!(
+            r#"{{{start},"smart_account_id":1,"virtual_account_id":2,"ca_chain":[],"entitlements":[],"time":1,{owner},"attestation":"a","root":"AA=="}}"#
+        ));
+        let demand = r#"],"freed_early":{"T":1},"shortfalls":{"T":{"unmet":1,"denials":2,"waits":3}},"advice":{"T":{"to_buy":1,"purchased":2,"reason":"r"}}"#;
+        check::<SyncRequest>(&text(&request()).replace(']', demand));
     }
 
     #[test]

@@ -1,5 +1,4 @@
-//! What a server sends so that central can recover records that it has lost or released. It is beside the text of the
-//! request, so an outstanding request keeps its digest, and an older central ignores it.
+//! What a server sends so that central can recover records that it has lost or released.
 
 use super::{Body, Der, Digest, DocumentError, Proof, SignedRequest, Unverified, VERSION, text};
 use license::{Account, AccountKeys, MAX_CHAIN, Millis};
@@ -8,53 +7,8 @@ use pki::registration::RegistrationCode;
 use pki::{PkiError, ca, chain};
 use serde::{Deserialize, Serialize};
 
-/// The fields that the payload of a request has in addition to those of [`SignedRequest`].
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct Recovery {
-    /// The certificate of the TLS issuer that the server's products trust.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub tls_issuer: Option<Der>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub reconnection: Option<Reconnection>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub credentials: Option<Credentials>,
-}
-
-impl Recovery {
-    #[must_use]
-    pub const fn new(tls_issuer: Option<Der>, reconnection: Option<Reconnection>) -> Self {
-        Self { tls_issuer, reconnection, credentials: None }
-    }
-
-    /// The payload of the document for `request`.
-    ///
-    /// # Panics
-    /// Never: both are plain structs with string keys.
-    #[must_use]
-    pub fn payload(&self, request: &SignedRequest) -> String {
-        #[derive(Serialize)]
-        struct Payload<'a> {
-            #[serde(flatten)]
-            request: &'a SignedRequest,
-            #[serde(flatten)]
-            recovery: &'a Recovery,
-        }
-        serde_json::to_string(&Payload { request, recovery: self }).expect("plain structs always serialise")
-    }
-
-    /// Reads the fields without checking the signature of the document.
-    ///
-    /// # Errors
-    /// When they are malformed.
-    pub fn of(document: &Unverified) -> Result<Self, DocumentError> {
-        serde_json::from_slice(&document.payload()?).map_err(|e| DocumentError::Malformed(format!("a request: {e}")))
-    }
-}
-
 /// An account's statement of who it is, valid for one request of one server.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct AccountClaim {
     version: u32,
     request: Digest,
@@ -90,8 +44,7 @@ impl AccountClaim {
 
 /// A request to accept an account again. The key of its CA proves the right to the account id, and a new registration
 /// code proves the right to the virtual account.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Reconnection {
     /// An [`AccountClaim`], signed with the key of the account CA.
     claim: Jws,
@@ -129,8 +82,7 @@ impl Reconnection {
 
 /// What lets a restored central accept an account again without a code. The key of its CA proves the right to the
 /// account id, and central's own attestation proves the right to the virtual account.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Credentials {
     /// An [`AccountClaim`], signed with the key of the account CA.
     claim: Jws,

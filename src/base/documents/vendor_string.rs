@@ -10,7 +10,6 @@ pub(crate) const SCHEME: &str = "licraft+vendor://";
 /// A vendor string: `licraft+vendor://HOST:PORT/ROOT`. It is no secret. It contains the root itself, so it also works
 /// on an air-gapped server.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct VendorString {
     /// The `https` URL of central.
     pub url: String,

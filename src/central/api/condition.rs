@@ -1,6 +1,6 @@
 //! `If-Match` (RFC 9110, 13.1.1). The check and the change are one step, so only one of two callers wins.
 
-use super::{AdminReply, AdminRequest, CustomerKey, CustomerRequest, Plan, Reply, Request, SalesRequest};
+use super::{CustomerKey, Plan, Reply, Request};
 use crate::refusal::{CentralError, Result, refused};
 use crate::sales::{apply_order, buyer_of};
 use crate::store::Snapshot;
@@ -29,12 +29,12 @@ impl Record {
     fn showing(&self, snapshot: &Snapshot) -> Result<Request> {
         use OrderAction as A;
         Ok(match self {
-            Self::Customer(key) => CustomerRequest::Show(key.clone()).into(),
-            Self::Catalog => AdminRequest::Sales(SalesRequest::Catalog).into(),
+            Self::Customer(key) => Request::ShowCustomer(key.clone()),
+            Self::Catalog => Request::Catalog,
             Self::Booked(booking) => match booking.action.clone() {
                 A::Add(sale) => Self::customer(&buyer_of(snapshot, &sale)?.smart_account).showing(snapshot)?,
                 A::Subscription(order, _) | A::Set(order, _) => Request::ShowSubscription { order },
-                action => AdminRequest::ShowOrder { order: action.subject().unwrap_or_default().to_owned() }.into(),
+                action => Request::ShowOrder { order: action.subject().unwrap_or_default().to_owned() },
             },
         })
     }
@@ -53,7 +53,7 @@ pub fn if_match<'a>(tags: &'a [String], mut plan: Plan<'a>) -> Plan<'a> {
         // A request with a reference may itself have changed the record, and lost its answer.
         if let Record::Booked(booking) = record {
             match apply_order(snapshot, *booking, &mut change.clone()) {
-                Ok(first) if first.repeated => return Ok(AdminReply::Order(first).into()),
+                Ok(first) if first.repeated => return Ok(Reply::Order(first)),
                 Ok(_) | Err(CentralError::Refused(_)) => {}
                 Err(failure) => return Err(failure),
             }

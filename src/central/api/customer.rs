@@ -1,97 +1,32 @@
-//! The requests about a customer's details, and about moving its sites.
+//! Finds and adds customers for requests.
 
-use super::Access::{Billing, Everyone};
-use super::{Record, plans};
 use crate::caller::Caller;
-use crate::customers::{
-    Customer, CustomerRow, Destination, customer_row, list_customers, move_site, set_details, show_customer,
-};
+use crate::customers::{CustomerRow, customer_row};
 use crate::refusal::{Result, refused};
-use crate::store::{Change, CustomerDetails, SmartAccount, Snapshot, Window, WithDetails, create_account};
+use crate::store::{Change, CustomerDetails, SmartAccount, Snapshot, create_account};
 use documents::RefusalReason;
 use serde::{Deserialize, Serialize};
 
 /// How a request names a customer.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum CustomerKey {
     Id(u64),
     Name(String),
 }
 
-#[derive(Clone, Debug, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
-pub enum CustomerRequest {
-    /// Those with a higher id, in the order of the ids.
-    List {
-        after: u64,
-    },
-    /// A list with the customer that has this external id, or an empty one.
-    Find {
-        external_id: String,
-    },
-    /// The details of the customers with these ids, in the same order.
-    Details {
-        ids: Vec<u64>,
-    },
-    Show(CustomerKey),
-    /// Refuses a name that exists.
-    Add {
-        name: String,
-        virtual_accounts: Vec<String>,
-        details: CustomerDetails,
-    },
-    SetDetails(CustomerKey, CustomerDetails),
-    Move {
-        smart_account: String,
-        virtual_account: String,
-        destination: Destination,
-    },
+/// A list with the customer that has this external id, or an empty one.
+pub(super) fn find_customer(snapshot: &Snapshot, caller: &Caller, external_id: &str) -> Result<Vec<CustomerRow>> {
+    let found = visible(caller, snapshot.smart_account_by_external_id(external_id)?);
+    found.into_iter().map(|customer| customer_row(snapshot, customer)).collect()
 }
 
-#[derive(Clone, Debug, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
-pub enum CustomerReply {
-    Customers(Vec<WithDetails<CustomerRow>>),
-    Details(Vec<CustomerDetails>),
-    Customer(Box<WithDetails<Customer>>),
-    Added(WithDetails<CustomerRow>),
-}
-
-plans! {
-    impl CustomerRequest, |snapshot, caller, change| {
-        Self::List { after } =>
-            read(Everyone, Ok(CustomerReply::Customers(list_customers(snapshot, caller, *after, Window::ALL)?.rows))),
-        Self::Find { external_id } => read(Everyone, {
-            let found = visible(caller, snapshot.smart_account_by_external_id(external_id)?);
-            let rows = found.into_iter().map(|customer| customer_row(snapshot, customer));
-            rows.collect::<Result<_>>().map(CustomerReply::Customers)
-        }),
-        Self::Details { ids } => read(Everyone, {
-            let details = ids.iter().map(|id| {
-                let found = visible(caller, snapshot.smart_account_by_id(*id)?);
-                Ok(found.map(|customer| customer.details).unwrap_or_default())
-            });
-            details.collect::<Result<_>>().map(CustomerReply::Details)
-        }),
-        Self::Show(key) => read(Everyone, {
-            let SmartAccount { name, details, .. } = key.find(snapshot, caller)?;
-            let record = show_customer(snapshot, caller, &name, change.now)?;
-            Ok(CustomerReply::Customer(WithDetails { record, details }.into()))
-        }),
-        Self::Add { name, virtual_accounts, details } => write(Billing, {
-            add_customer(snapshot, name, virtual_accounts, details.clone(), change).map(CustomerReply::Added)
-        }),
-        Self::SetDetails(key, details) =>
-            write(Billing, set_details(snapshot, key.find(snapshot, caller)?, details.clone(), change))
-            .if_match(Record::Customer(key.clone())),
-        Self::Move { smart_account, virtual_account, destination } =>
-            write(Billing, move_site(snapshot, (smart_account, virtual_account), destination, change))
-            .if_match(Record::customer(smart_account)),
-    }
+pub(super) fn list_details(snapshot: &Snapshot, caller: &Caller, ids: &[u64]) -> Result<Vec<CustomerDetails>> {
+    let details = ids.iter().map(|id| {
+        let found = visible(caller, snapshot.smart_account_by_id(*id)?);
+        Ok(found.map(|customer| customer.details).unwrap_or_default())
+    });
+    details.collect()
 }
 
 fn visible(caller: &Caller, found: Option<SmartAccount>) -> Option<SmartAccount> {
@@ -118,7 +53,7 @@ pub(super) fn add_customer(
     virtual_accounts: &[String],
     details: CustomerDetails,
     change: &mut Change,
-) -> Result<WithDetails<CustomerRow>> {
+) -> Result<CustomerRow> {
     let key = SmartAccount::key(name);
     if let Some(SmartAccount { id, .. }) = snapshot.get(&key)? {
         return Err(refused(RefusalReason::Exists, format!("there already is the customer {name}, with id {id}")));
@@ -130,8 +65,5 @@ pub(super) fn add_customer(
     let id = change.meta.last_id + 1;
     create_account(snapshot, name, &virtual_accounts, details, change)?;
     let details = change.batch.get::<SmartAccount>(&key)?.map(|added| added.details).unwrap_or_default();
-    Ok(WithDetails {
-        record: CustomerRow { id, name: name.to_owned(), created: change.now, virtual_accounts },
-        details,
-    })
+    Ok(CustomerRow { id, name: name.to_owned(), created: change.now, virtual_accounts, details })
 }

@@ -1,7 +1,7 @@
 //! Lets a request name its customer by the external ID wherever it takes a name.
 
-use super::{AdminRequest, CustomerKey, CustomerRequest, Plan, Request, SalesRequest, ShopRequest, once};
-use orders::{OrderAction, OrderRequest};
+use super::{CustomerKey, Plan, Request, once};
+use orders::{Booking, OrderAction};
 
 impl Request {
     /// As [`Self::plan`], with the names of the customers that the request means.
@@ -23,52 +23,31 @@ impl Request {
 
     fn customer_names(&mut self) -> Vec<&mut String> {
         match self {
-            Self::Admin(request) => admin_customer(request).into_iter().collect(),
             Self::Conditional { request, .. } => request.customer_names(),
-            Self::Subscriptions { customer } => customer.iter_mut().collect(),
-            Self::Customer(
-                CustomerRequest::Show(CustomerKey::Name(name))
-                | CustomerRequest::SetDetails(CustomerKey::Name(name), _),
-            ) => vec![name],
-            Self::Customer(CustomerRequest::Move { smart_account, destination, .. }) => {
-                vec![smart_account, &mut destination.to]
-            }
+            Self::CreateAccount { smart_account, .. }
+            | Self::RenameAccount { smart_account, .. }
+            | Self::DeleteAccount { smart_account }
+            | Self::RenameVirtualAccount { smart_account, .. }
+            | Self::DeleteVirtualAccount { smart_account, .. }
+            | Self::CreateRegistration { smart_account, .. }
+            | Self::SetOfflineTerms { smart_account, .. }
+            | Self::AddCode { smart_account, .. }
+            | Self::ShowPlainCustomer { smart_account }
+            | Self::CustomerHistory { smart_account }
+            | Self::FollowCatalog { smart_account, .. }
+            | Self::ShowCustomer(CustomerKey::Name(smart_account))
+            | Self::SetDetails(CustomerKey::Name(smart_account), _) => vec![smart_account],
+            Self::Orders { smart_account, .. }
+            | Self::CreateUser { smart_account, .. }
+            | Self::CreateToken { smart_account, .. }
+            | Self::Subscriptions { customer: smart_account } => smart_account.iter_mut().collect(),
+            Self::MoveSite { smart_account, destination, .. } => vec![smart_account, &mut destination.to],
+            Self::SetLicense(license) => vec![&mut license.smart_account],
+            Self::SetPolicy(policy) => vec![&mut policy.smart_account],
+            Self::SetOldLicense(old) => old.smart_account.iter_mut().collect(),
+            Self::OrderBook(wanted) => wanted.smart_account.iter_mut().collect(),
+            Self::Book(Booking { action: OrderAction::Add(order), .. }) => vec![&mut order.smart_account],
             _ => Vec::new(),
         }
-    }
-}
-
-fn admin_customer(request: &mut AdminRequest) -> Option<&mut String> {
-    use AdminRequest as A;
-    match request {
-        A::CreateAccount { smart_account, .. }
-        | A::RenameAccount { smart_account, .. }
-        | A::DeleteAccount { smart_account }
-        | A::RenameVirtualAccount { smart_account, .. }
-        | A::DeleteVirtualAccount { smart_account, .. }
-        | A::CreateRegistration { smart_account, .. }
-        | A::SetOfflineTerms { smart_account, .. }
-        | A::Shop(ShopRequest::AddCode { smart_account, .. })
-        | A::Sales(
-            SalesRequest::Customer { smart_account }
-            | SalesRequest::History { smart_account }
-            | SalesRequest::FollowCatalog { smart_account, .. },
-        ) => Some(smart_account),
-        A::Orders { smart_account, .. }
-        | A::CreateUser { smart_account, .. }
-        | A::CreateToken { smart_account, .. } => smart_account.as_mut(),
-        A::Entitle(license) => Some(&mut license.smart_account),
-        A::SetLicense(license) => Some(&mut license.smart_account),
-        A::SetPolicy(policy) => Some(&mut policy.smart_account),
-        A::SetOldLicense(old) => old.smart_account.as_mut(),
-        A::OrderBook(wanted) => wanted.smart_account.as_mut(),
-        A::Order(OrderRequest::Add(order)) | A::PreviewOrder(OrderRequest::Add(order)) => {
-            Some(&mut order.smart_account)
-        }
-        A::Book(booking) => match &mut booking.action {
-            OrderAction::Add(sale) => Some(&mut sale.smart_account),
-            _ => None,
-        },
-        _ => None,
     }
 }

@@ -1,7 +1,7 @@
 //! The requests of people and programs to central. The command line, the pages and the REST API use the same ones. The
 //! command line works directly on the store, or through the Unix socket in central's folder while `serve` runs.
 
-use super::{AdminReply, AdminRequest, Reply, Request, answer_for, tidy_if_due};
+use super::{Reply, Request, answer_for, tidy_if_due};
 use crate::caller::Caller;
 use crate::issuing::use_issuing;
 use crate::refusal::Result;
@@ -21,29 +21,21 @@ impl Service {
             let snapshot = current_snapshot(self)?;
             return plan.run(&snapshot, caller, &mut Change::new(snapshot.meta()?, snapshot.now, &caller.actor));
         }
-        if let Request::Admin(AdminRequest::Answer { document }) = &request {
+        if let Request::Answer { document } = &request {
             let answer = answer_for(self, caller, document.as_bytes())?;
-            return Ok(AdminReply::Document(String::from_utf8_lossy(&answer).into_owned()).into());
+            return Ok(Reply::Document(String::from_utf8_lossy(&answer).into_owned()));
         }
         let _one_at_a_time = self.writer.lock();
         catch_up(self)?;
         let mut change = self.begin(&caller.actor)?;
-        if let Request::Admin(AdminRequest::UseIssuing { number }) = request {
-            return Ok(AdminReply::Done(use_issuing(self, number, change)?).into());
+        if let Request::UseIssuing { number } = request {
+            return Ok(Reply::Done(use_issuing(self, number, change)?));
         }
         let reply = plan.run(&self.snapshot()?, caller, &mut change)?;
         if !change.is_empty() {
             self.finish(change)?;
         }
         Ok(reply)
-    }
-
-    /// [`Self::request`] for an [`AdminRequest`].
-    ///
-    /// # Errors
-    /// `Refused` if the request is wrong. All others are errors of central.
-    pub fn admin(&self, caller: &Caller, request: AdminRequest) -> Result<AdminReply> {
-        self.request(caller, request.into())?.into_admin()
     }
 }
 

@@ -3,33 +3,23 @@
 
 mod answer;
 mod condition;
-mod connecting;
 mod customer;
 mod customer_names;
 mod dispatch;
-mod envelope;
+mod json;
 mod once;
-mod operate;
 mod plan;
+mod plans;
 mod reply;
 mod request;
 mod retention;
-mod sales;
-mod shop;
 
 pub use answer::{answer_at, answer_for};
 pub use condition::{Record, entity_tag, if_match};
-pub use connecting::{HostingRequest, InvitationRequest};
-pub use customer::{CustomerKey, CustomerReply, CustomerRequest};
+pub use customer::CustomerKey;
 pub use dispatch::{catch_up, current_snapshot};
-pub use envelope::Request;
 pub use once::{KeptReply, once};
-pub use operate::OperateRequest;
 pub use plan::{Access, Plan};
-pub use reply::{AdminReply, IntoReply, Reply};
-pub use request::AdminRequest;
+pub use reply::Reply;
+pub use request::Request;
 pub use retention::tidy_if_due;
-pub use sales::{SalesReply, SalesRequest};
-pub use shop::{ShopReply, ShopRequest};
-
-use plan::plans;

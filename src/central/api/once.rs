@@ -1,6 +1,6 @@
 //! Carries out a request once for each `Idempotency-Key`. The reply is committed together with the change.
 
-use super::{AdminReply, Plan, Reply, ShopReply};
+use super::{Plan, Reply};
 use crate::caller::Caller;
 use crate::events::WebhookSecret;
 use crate::refusal::{Result, check_text, refused};
@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 #[derive(Serialize, Deserialize)]
 pub struct KeptReply {
-    pub at: Millis,
+    at: Millis,
     request: Digest,
     reply: Reply,
     /// The secret of a new webhook, which is left empty in `reply`.
@@ -27,9 +27,7 @@ impl KeptReply {
 
     fn new(snapshot: &Snapshot, at: Millis, request: Digest, mut reply: Reply) -> Result<Self> {
         let sealed_secret = match &mut reply {
-            Reply::Admin(AdminReply::Shop(ShopReply::Webhook(new))) => {
-                Some(WebhookSecret::seal(snapshot, &std::mem::take(&mut new.secret))?)
-            }
+            Reply::Webhook(new) => Some(WebhookSecret::seal(snapshot, &std::mem::take(&mut new.secret))?),
             _ => None,
         };
         Ok(Self { at, request, reply, sealed_secret })
@@ -37,8 +35,8 @@ impl KeptReply {
 
     fn repeat(mut self, snapshot: &Snapshot) -> Result<Reply> {
         match (&mut self.reply, self.sealed_secret) {
-            (Reply::Admin(AdminReply::Order(order)), _) => order.repeated = true,
-            (Reply::Admin(AdminReply::Shop(ShopReply::Webhook(new))), Some(sealed)) => {
+            (Reply::Order(order), _) => order.repeated = true,
+            (Reply::Webhook(new), Some(sealed)) => {
                 new.secret = sealed.open(&load_sealer(snapshot)?)?.to_string();
             }
             _ => {}
@@ -72,7 +70,7 @@ fn run_once(
         let key = key(&[KeptReply::TABLE, &caller.actor, &bare]);
         let reply = plan.run(snapshot, caller, change)?;
         // A preview or a refused file leaves the key free for the import itself.
-        if !matches!(&reply, Reply::Admin(AdminReply::Shop(ShopReply::Import(report))) if !report.imported) {
+        if !matches!(&reply, Reply::Import(report) if !report.imported) {
             change.batch.put(&key, &KeptReply::new(snapshot, change.now, digest, reply.clone())?);
         }
         return Ok(reply);

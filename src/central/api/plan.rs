@@ -1,37 +1,10 @@
-//! What central does with a request. One row of [`plans!`] says all about a variant of a request enum.
+//! What central does with a request.
 
-use super::{AdminReply, IntoReply, Record, Reply, SalesReply};
+use super::{Record, Reply};
 use crate::caller::Caller;
 use crate::refusal::{Result, refused};
 use crate::store::{CentralEvent, Change, Snapshot};
 use documents::RefusalReason;
-
-/// Defines `plan` for a request enum, as a `match` that must name every variant.
-///
-/// A row is `PATTERN => read(ACCESS, OPERATION)` or the same with `write`, followed by methods of [`Plan`]. The
-/// operation becomes the body of a closure with the three named parameters. Rows after `else` are plain match arms.
-macro_rules! plans {
-    (
-        impl $request:ty, |$snapshot:ident, $caller:ident, $change:ident| {
-            $($pattern:pat => $kind:ident($access:expr, $operation:expr) $(.$method:ident $arguments:tt)*,)+
-        } $(else { $($arms:tt)+ })?
-    ) => {
-        impl $request {
-            pub(crate) fn plan(&self) -> super::Plan<'_> {
-                match self {
-                    $($pattern => super::Plan::$kind($access, |$snapshot, $caller, $change| {
-                        // Few operations need all three.
-                        let _ = (&$snapshot, &$caller, &$change);
-                        $operation
-                    })$(.$method $arguments)*,)+
-                    $($($arms)+)?
-                }
-            }
-        }
-    };
-}
-
-pub(super) use plans;
 
 /// Who may make a request. An operator may make every request.
 #[derive(Clone, Copy)]
@@ -78,16 +51,16 @@ pub struct Plan<'a> {
 }
 
 impl<'a> Plan<'a> {
-    pub fn write<T: IntoReply>(
+    pub fn write<T: Into<Reply>>(
         access: Access,
         operation: impl FnOnce(&Snapshot, &Caller, &mut Change) -> Result<T> + 'a,
     ) -> Self {
         let operation: Operation =
-            Box::new(|snapshot, caller, change| operation(snapshot, caller, change).map(T::into_reply));
+            Box::new(|snapshot, caller, change| operation(snapshot, caller, change).map(T::into));
         Self { access, only_reads: false, record: None, operation, audit: None, event: None }
     }
 
-    pub fn read<T: IntoReply>(
+    pub fn read<T: Into<Reply>>(
         access: Access,
         operation: impl FnOnce(&Snapshot, &Caller, &mut Change) -> Result<T> + 'a,
     ) -> Self {
@@ -137,14 +110,14 @@ impl<'a> Plan<'a> {
 /// Adds what only the reply knows.
 fn completed(mut event: CentralEvent, reply: &Reply) -> CentralEvent {
     let done: &str = match reply {
-        Reply::Admin(AdminReply::Order(reply)) => {
+        Reply::Order(reply) => {
             event = CentralEvent::about(&event.kind, &reply.order.smart_account, Some(&reply.order.virtual_account));
             event.order = Some(reply.order.id.clone());
             event.reference = reply.order.reference.clone();
             &reply.done
         }
-        Reply::Admin(AdminReply::Sales(SalesReply::Reach(reach))) => &reach.done,
-        Reply::Admin(AdminReply::Done(done)) => done,
+        Reply::Reach(reach) => &reach.done,
+        Reply::Done(done) => done,
         _ => "",
     };
     CentralEvent { message: done.lines().next().unwrap_or_default().to_owned(), ..event }

@@ -1,58 +1,77 @@
 //! The replies of central.
 
-use super::{CustomerReply, SalesReply, ShopReply};
+use super::json::without_details;
 use crate::access::{TokenRow, UserRow};
-use crate::customers::AccountRow;
-use crate::events::{AuditRow, Event};
+use crate::customers::{AccountRow, Customer, CustomerRow, Happening, Renewals};
+use crate::events::{AuditRow, NewWebhook, WebhookRow};
 use crate::hosting::{EndedTenant, Hosted, Hosting};
+use crate::import::Report;
 use crate::issuing::IssuingRow;
-use crate::refusal::{Result, refused};
-use crate::sales::OldLicense;
+use crate::sales::{CatalogRow, OldLicense, Reach};
 use crate::servers::{Invited, MeterSum, RegistrationRow, ServerRow};
 use crate::settings::SettingRow;
-use crate::store::{CentralEvent, Order};
-use documents::{Digest, RefusalReason};
+use crate::store::{CentralEvent, CustomerDetails, Order};
+use documents::Digest;
 use orders::{OrderReply, OrderRow, SubscriptionRow};
 use serde::{Deserialize, Serialize};
 
-/// The reply to a [`Request`](super::Request).
+/// The reply to a [`Request`](super::Request). Its JSON is stored for idempotency keys, and entity tags are made from
+/// it. `json.rs` explains the names with a slash.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
+#[serde(remote = "Self", rename_all = "kebab-case")]
 pub enum Reply {
-    Customer(CustomerReply),
-    EventFeed(Vec<Event>),
-    Invitation(Option<Invited>),
-    Hosting(Hosting),
-    Hosted(Hosted),
-    Subscriptions(Vec<SubscriptionRow>),
-    Warnings(Vec<String>),
-    Ended(Vec<EndedTenant>),
-    #[serde(untagged)]
-    Admin(AdminReply),
-}
-
-/// Programs match on all its variants, so new replies go into [`Reply`].
-#[derive(Clone, Debug, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum AdminReply {
     /// Done. The text is for people.
     Done(String),
+    #[serde(rename = "customer/customers")]
+    Customers(Vec<CustomerRow>),
+    #[serde(rename = "customer/details")]
+    Details(Vec<CustomerDetails>),
+    #[serde(rename = "customer/customer")]
+    Customer(Box<Customer>),
+    #[serde(rename = "sales/customer", serialize_with = "without_details")]
+    PlainCustomer(Box<Customer>),
+    #[serde(rename = "sales/history")]
+    History(Vec<Happening>),
+    #[serde(rename = "customer/added")]
+    Added(CustomerRow),
+    #[serde(rename = "shop/customer", serialize_with = "without_details")]
+    PlainAdded(CustomerRow),
+    #[serde(rename = "shop/import")]
+    Import(Box<Report>),
     Accounts(Vec<AccountRow>),
-    Sales(SalesReply),
-    Orders(Vec<Order>),
+    #[serde(rename = "sales/catalog")]
+    Catalog(Vec<CatalogRow>),
+    #[serde(rename = "sales/reach")]
+    Reach(Reach),
+    OldLicenses(Vec<OldLicense>),
     Order(Box<OrderReply>),
     OrderBook(Vec<OrderRow>),
-    Metered(Vec<MeterSum>),
-    OldLicenses(Vec<OldLicense>),
+    Orders(Vec<Order>),
+    Subscriptions(Vec<SubscriptionRow>),
+    #[serde(rename = "sales/renewals")]
+    Renewals(Renewals),
+    Invitation(Option<Invited>),
+    #[serde(rename = "shop/code")]
+    Code {
+        id: String,
+        code: String,
+    },
     Registrations(Vec<RegistrationRow>),
     Servers(Vec<ServerRow>),
-    Events(Vec<CentralEvent>),
-    Shop(ShopReply),
-    Settings(Vec<SettingRow>),
+    Metered(Vec<MeterSum>),
     Document(String),
+    Hosting(Hosting),
+    Hosted(Hosted),
+    Ended(Vec<EndedTenant>),
     Users(Vec<UserRow>),
     Tokens(Vec<TokenRow>),
+    EventFeed(Vec<CentralEvent>),
+    #[serde(rename = "shop/webhooks")]
+    Webhooks(Vec<WebhookRow>),
+    #[serde(rename = "shop/webhook")]
+    Webhook(NewWebhook),
+    Settings(Vec<SettingRow>),
+    Warnings(Vec<String>),
     Audit(Vec<AuditRow>),
     /// The range of the checked entries, the newest hash, and the first invalid entry (0: none) with the reason.
     AuditVerdict {
@@ -65,43 +84,14 @@ pub enum AdminReply {
     Issuing(IssuingRow),
 }
 
-impl Reply {
-    /// For the reply to an [`AdminRequest`](super::AdminRequest).
-    pub(crate) fn into_admin(self) -> Result<AdminReply> {
-        match self {
-            Self::Admin(reply) => Ok(reply),
-            _ => Err(refused(RefusalReason::Invalid, "this reply needs a newer version of licraft")),
-        }
+impl From<String> for Reply {
+    fn from(sentence: String) -> Self {
+        Self::Done(sentence)
     }
 }
 
-impl From<AdminReply> for Reply {
-    fn from(reply: AdminReply) -> Self {
-        Self::Admin(reply)
+impl From<Box<OrderReply>> for Reply {
+    fn from(order: Box<OrderReply>) -> Self {
+        Self::Order(order)
     }
-}
-
-/// What an operation can return. A text becomes [`AdminReply::Done`].
-pub trait IntoReply {
-    fn into_reply(self) -> Reply;
-}
-
-macro_rules! into_reply {
-    ($($result:ty => $wrap:expr,)+) => {$(
-        impl IntoReply for $result {
-            fn into_reply(self) -> Reply {
-                $wrap(self).into()
-            }
-        }
-    )+};
-}
-
-into_reply! {
-    Reply => Reply::from,
-    CustomerReply => Reply::Customer,
-    AdminReply => Reply::Admin,
-    SalesReply => AdminReply::Sales,
-    ShopReply => AdminReply::Shop,
-    Box<OrderReply> => AdminReply::Order,
-    String => AdminReply::Done,
 }

@@ -8,9 +8,16 @@ use crate::service::Service;
 use crate::store::{AccountRecord, BOOKS_KEPT, Change, Registration, ServerRecord, Snapshot, TlsIssuer, decode};
 use license::Millis;
 use orders::OrderRecord;
+use serde::Deserialize;
 use std::collections::HashSet;
 
-///  The caller must hold `writer`.
+/// A [`KeptReply`] of any release, whatever its reply is.
+#[derive(Deserialize)]
+struct Dated {
+    at: Millis,
+}
+
+/// The caller must hold `writer`.
 pub fn tidy_if_due(service: &Service) -> Result<()> {
     let snapshot = &service.snapshot()?;
     let mut change = service.begin("")?;
@@ -21,7 +28,7 @@ pub fn tidy_if_due(service: &Service) -> Result<()> {
     let then = change.meta.tidied.min(change.now);
     change.meta.tidied = change.now;
     snapshot.each(&[KeptReply::TABLE], |key, value| {
-        if decode::<KeptReply>(key, value)?.at.plus(KeptReply::KEPT) < then {
+        if decode::<Dated>(key, value)?.at.plus(KeptReply::KEPT) < then {
             change.batch.remove(key);
         }
         Ok(())

@@ -6,7 +6,7 @@ use crate::caller::Caller;
 use crate::refusal::Result;
 use crate::sales::{Exception, book_of, list_changes};
 use crate::servers::{RegistrationRow, ServerRow, list_registrations, server_of};
-use crate::store::{CentralEvent, Index, Order, SmartAccount, Snapshot, VirtualAccount, Window};
+use crate::store::{CentralEvent, CustomerDetails, Index, Order, SmartAccount, Snapshot, VirtualAccount, Window};
 use documents::LicenseTerms;
 use license::Millis;
 use orders::{OrderRow, Rule, rules_in_words};
@@ -29,6 +29,9 @@ pub struct Customer {
     pub registrations: Vec<RegistrationRow>,
     pub users: Vec<UserRow>,
     pub exceptions: Vec<Exception>,
+    #[serde(flatten)]
+    #[schemars(skip)]
+    pub details: CustomerDetails,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -87,8 +90,8 @@ impl AccountRow {
 }
 
 pub fn show_customer(snapshot: &Snapshot, caller: &Caller, name: &str, now: Millis) -> Result<Customer> {
-    let SmartAccount { id, created, .. } = snapshot.smart_account_for(caller, name)?;
-    let mut customer = Customer { id, name: name.to_owned(), created, ..Customer::default() };
+    let SmartAccount { id, created, details, .. } = snapshot.smart_account_for(caller, name)?;
+    let mut customer = Customer { id, name: name.to_owned(), created, details, ..Customer::default() };
     let mut orders = Vec::new();
     for account in snapshot.scan::<VirtualAccount>(&["virtual-account", name])? {
         let book = book_of(snapshot, account)?;

@@ -4,7 +4,7 @@ use crate::caller::Caller;
 use crate::refusal::Result;
 use crate::sales::{StoredBook, book_of};
 use crate::servers::FreedEarly;
-use crate::store::{Index, Page, SEPARATOR, SmartAccount, Snapshot, Window, WithDetails, ascending};
+use crate::store::{CustomerDetails, Index, Page, SEPARATOR, SmartAccount, Snapshot, Window, ascending};
 use documents::{LicenseTerms, TagUsage};
 use input::name::folded;
 use license::Millis;
@@ -48,15 +48,13 @@ pub struct CustomerRow {
     pub name: String,
     pub created: Millis,
     pub virtual_accounts: Vec<String>,
+    #[serde(flatten)]
+    #[schemars(skip)]
+    pub details: CustomerDetails,
 }
 
 /// The customers with a higher id than `after`, in the order of their ids.
-pub fn list_customers(
-    snapshot: &Snapshot,
-    caller: &Caller,
-    after: u64,
-    window: Window,
-) -> Result<Page<WithDetails<CustomerRow>>> {
+pub fn list_customers(snapshot: &Snapshot, caller: &Caller, after: u64, window: Window) -> Result<Page<CustomerRow>> {
     let page = match snapshot.own_account(caller)? {
         Some(own) => Page::of(Vec::from_iter((own.id > after).then_some(own)), window),
         None => {
@@ -80,10 +78,9 @@ pub fn list_customers(
     page.try_map(|customer| customer_row(snapshot, customer))
 }
 
-pub fn customer_row(snapshot: &Snapshot, customer: SmartAccount) -> Result<WithDetails<CustomerRow>> {
+pub fn customer_row(snapshot: &Snapshot, customer: SmartAccount) -> Result<CustomerRow> {
     let SmartAccount { id, name, created, details } = customer;
-    let record = CustomerRow { virtual_accounts: snapshot.names(&["virtual-account", &name])?, id, name, created };
-    Ok(WithDetails { record, details })
+    Ok(CustomerRow { virtual_accounts: snapshot.names(&["virtual-account", &name])?, id, name, created, details })
 }
 
 impl SmartAccount {
@@ -110,7 +107,7 @@ pub fn accounts_by_customer(
     caller: &Caller,
     search: &str,
     window: Window,
-) -> Result<Page<WithDetails<Vec<AccountRow>>>> {
+) -> Result<Page<(CustomerDetails, Vec<AccountRow>)>> {
     let wanted = folded(input::typed::trim(search));
     let matching = |mut all: Vec<SmartAccount>| {
         all.retain(|customer| customer.search_terms().any(|text| folded(text).contains(&wanted)));
@@ -122,7 +119,7 @@ pub fn accounts_by_customer(
         None => matching(snapshot.page(Index::CustomersByName, &[], Window::ALL)?.rows),
     };
     page.try_map(|SmartAccount { name, details, .. }| {
-        Ok(WithDetails { record: list_accounts(snapshot, Some(&name), Window::ALL)?.rows, details })
+        Ok((details, list_accounts(snapshot, Some(&name), Window::ALL)?.rows))
     })
 }
 

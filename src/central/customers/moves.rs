@@ -12,7 +12,6 @@ use serde::{Deserialize, Serialize};
 /// Where a virtual account moves.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Destination {
     /// The name of the new customer.
     pub to: String,

@@ -1,10 +1,7 @@
 //! The events of central. Their numbers only grow, so a program can ask for those after the last one that it knows.
 
 use crate::refusal::Result;
-use crate::store::{CentralEvent, Change, Snapshot, WithDetails};
-
-/// An event as it is stored and sent.
-pub type Event = WithDetails<CentralEvent>;
+use crate::store::{CentralEvent, Change, Snapshot};
 
 /// The kinds that a webhook can choose.
 pub const EVENT_KINDS: &[&str] = &[
@@ -55,7 +52,7 @@ pub const EVENT_KINDS: &[&str] = &[
 pub const SKIPPED_EVENTS: u64 = 100 * CentralEvent::RING;
 
 /// Oldest first.
-pub fn events_after(snapshot: &Snapshot, after: u64, limit: u64) -> Result<Vec<Event>> {
+pub fn events_after(snapshot: &Snapshot, after: u64, limit: u64) -> Result<Vec<CentralEvent>> {
     let last = snapshot.meta()?.last_event;
     // Events from before a restore have lower numbers than their places, so the first one is searched.
     let (mut low, mut high) = (last.saturating_sub(CentralEvent::RING).max(after).min(last) + 1, last + 1);
@@ -70,17 +67,12 @@ pub fn events_after(snapshot: &Snapshot, after: u64, limit: u64) -> Result<Vec<E
 }
 
 /// An event of release 0.1 has no number but its place.
-fn event_at(snapshot: &Snapshot, place: u64) -> Result<Option<Event>> {
-    let mut event = snapshot.get::<Event>(&CentralEvent::key(place))?;
+fn event_at(snapshot: &Snapshot, place: u64) -> Result<Option<CentralEvent>> {
+    let mut event = snapshot.get::<CentralEvent>(&CentralEvent::key(place))?;
     if let Some(old) = event.as_mut().filter(|event| event.seq == 0) {
-        old.record.seq = place;
+        old.seq = place;
     }
     Ok(event)
-}
-
-/// As [`events_after`], without the details of customers.
-pub fn plain_events_after(snapshot: &Snapshot, after: u64, limit: u64) -> Result<Vec<CentralEvent>> {
-    Ok(events_after(snapshot, after, limit)?.into_iter().map(|event| event.record).collect())
 }
 
 /// After a restore. A shop has seen numbers that the copy does not have, and would miss new events with them. An

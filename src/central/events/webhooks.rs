@@ -1,10 +1,10 @@
 //! The addresses that get central's events. Each has its own place in the list of events, so there is no second queue.
 
-use super::{EVENT_KINDS, Event, SKIPPED_EVENTS, events_after};
+use super::{EVENT_KINDS, SKIPPED_EVENTS, events_after};
 use crate::refusal::{Refusal, Result, check_name, invalid, refused};
 use crate::service::Service;
 use crate::settings::load_sealer;
-use crate::store::{Batch, Change, Snapshot, key};
+use crate::store::{Batch, CentralEvent, Change, Snapshot, key};
 use connectors::settings::unseal;
 use documents::RefusalReason;
 use license::{Millis, Sealed};
@@ -180,7 +180,7 @@ pub fn update_webhook(service: &Service, hook: &Webhook, update: impl FnOnce(&mu
 }
 
 /// The next event to send. The place of `hook` moves past those that it does not want.
-pub fn next_event(service: &Service, hook: &Webhook) -> Result<Option<Event>> {
+pub fn next_event(service: &Service, hook: &Webhook) -> Result<Option<CentralEvent>> {
     let WebhookRow { mut after, ref kinds, ref name, .. } = hook.row;
     loop {
         let events = events_after(&service.snapshot()?, after, AT_ONCE)?;

@@ -18,7 +18,7 @@ type Result<T> = std::result::Result<T, AdminError>;
 
 /// Only the cluster gets the code. It lasts, so that an interrupted setup can be repeated much later.
 pub const CODE_DAYS: u64 = 365;
-pub const TOKEN_DESCRIPTION: &str = "Hosted customer";
+const TOKEN_DESCRIPTION: &str = "Hosted customer";
 const MINUTES_OF_A_DAY: u64 = 24 * 60;
 /// It has no factor in common with a day, so the accounts synchronize at different minutes.
 const MINUTES_APART: u64 = 7;
@@ -31,13 +31,6 @@ pub struct Tenant {
     pub has_siblings: bool,
     /// The account that uses it now.
     pub bound: Option<Binding>,
-    /// The name for a new account on the cluster. `None`: the customer's name.
-    pub account_name: Option<String>,
-}
-
-/// What central knows about a [`Tenant`] besides its released fields.
-#[derive(Default)]
-pub(crate) struct TenantFacts {
     pub external_id: Option<String>,
     /// Central was restored, and refuses the accounts that know later sales until the vendor resumes them.
     pub is_held: bool,
@@ -50,16 +43,16 @@ impl Tenant {
 
     /// The cluster has the names of its last synchronization, which may belong to another customer by now, and a replay
     /// may have changed them. So the external ID decides where both sides have one.
-    fn resembles(&self, account: &Account, facts: &TenantFacts) -> bool {
-        match (&account.external_id, &facts.external_id) {
+    fn resembles(&self, account: &Account) -> bool {
+        match (&account.external_id, &self.external_id) {
             (Some(theirs), Some(ours)) => theirs == ours && account.virtual_account == self.virtual_account,
             _ => self.has_names_of(account),
         }
     }
 
-    fn owns(&self, account: &Account, facts: &TenantFacts) -> bool {
+    fn owns(&self, account: &Account) -> bool {
         let is_bound = self.bound.as_ref().is_some_and(|bound| bound.account == account.name);
-        let fits = self.has_names_of(account) || self.resembles(account, facts);
+        let fits = self.has_names_of(account) || self.resembles(account);
         fits && account.status() != AccountStatus::Rejected && (is_bound || is_unregistered(account))
     }
 }
@@ -79,23 +72,13 @@ impl Cluster {
         tenant: &Tenant,
         new_code: impl Future<Output = Result<RegistrationCode>>,
     ) -> Result<Account> {
-        self.host_with(root, tenant, &TenantFacts::default(), new_code).await
-    }
-
-    pub(crate) async fn host_with(
-        &self,
-        root: &[u8],
-        tenant: &Tenant,
-        facts: &TenantFacts,
-        new_code: impl Future<Output = Result<RegistrationCode>>,
-    ) -> Result<Account> {
         let Tenant { smart_account, virtual_account, .. } = tenant;
         let vendor = self.own_vendor(root).await?;
         let mut known = self.accounts(smart_account, vendor.as_ref()).await?;
-        if let Some(external_id) = &facts.external_id {
+        if let Some(external_id) = &tenant.external_id {
             known.extend(self.accounts(external_id, vendor.as_ref()).await?);
         }
-        let account = match (known.iter().find(|account| tenant.owns(account, facts)).cloned(), &tenant.bound) {
+        let account = match (known.iter().find(|account| tenant.owns(account)).cloned(), &tenant.bound) {
             (Some(account), _) => account,
             (None, Some(bound)) => {
                 let message = format!("{smart_account}/{virtual_account} already has a server");
@@ -107,7 +90,7 @@ impl Cluster {
             (None, None) => {
                 let code = new_code.await?;
                 let is_lost =
-                    |account: &&Account| account.status() == AccountStatus::Active && tenant.resembles(account, facts);
+                    |account: &&Account| account.status() == AccountStatus::Active && tenant.resembles(account);
                 if let Some(lost) = known.iter().find(is_lost)
                     && let Some(account) = self.reconnect(lost, tenant, &code).await?
                 {
@@ -118,7 +101,7 @@ impl Cluster {
         };
         self.register(&account).await?;
         // Central delivers the changes as soon as the vendor has resumed the servers.
-        if !facts.is_held {
+        if !tenant.is_held {
             self.synchronize(&account.name).await?;
         }
         Ok(account)
@@ -199,9 +182,6 @@ impl Cluster {
             code: code.to_string(),
             ..Default::default()
         };
-        if let Some(name) = &tenant.account_name {
-            return call!(self, AccountsClient::request, request(name.clone())).await;
-        }
         let name =
             if tenant.has_siblings { format!("{smart_account} - {virtual_account}") } else { smart_account.clone() };
         match call!(self, AccountsClient::request, request(name)).await {

@@ -37,12 +37,6 @@ pub(crate) use call;
 /// An admin connection to a node of the cluster. Any node forwards calls to the active one.
 pub struct Cluster(Channel);
 
-impl From<Channel> for Cluster {
-    fn from(channel: Channel) -> Self {
-        Self(channel)
-    }
-}
-
 /// The address of `https://HOST[:PORT]`, and the name that its certificate must have.
 fn parse_endpoint(text: &str) -> Result<(String, ServerName<'static>), AdminError> {
     let parse = || {

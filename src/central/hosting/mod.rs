@@ -5,8 +5,7 @@ mod cluster;
 mod records;
 mod stop;
 
-pub(crate) use account::TenantFacts;
-pub use account::{CODE_DAYS, TOKEN_DESCRIPTION, Tenant};
+pub use account::{CODE_DAYS, Tenant};
 pub use cluster::Cluster;
 pub use records::{
     ClusterAccess, Hosted, Hosting, Undelivered, cluster_access, hosted_connection, hosting_cluster,

@@ -18,7 +18,6 @@ const NEARLY_FULL: usize = MAX_ACCOUNTS * 8 / 10;
 /// How central reaches the hosting cluster.
 #[derive(Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct ClusterAccess {
     /// The nodes, as in `https://10.0.0.5:7440`. Central uses the first one that answers.
     pub endpoints: Vec<String>,
@@ -45,7 +44,6 @@ impl fmt::Debug for ClusterAccess {
 
 /// The state of hosting.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub struct Hosting {
     /// The nodes of the hosting cluster. Empty if central has none.
     pub endpoints: Vec<String>,
@@ -60,7 +58,6 @@ pub struct Hosting {
 
 /// A hosted virtual account whose last change has not reached the cluster.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub struct Undelivered {
     pub smart_account: String,
     pub virtual_account: String,
@@ -71,7 +68,6 @@ pub struct Undelivered {
 
 /// A customer on the hosting cluster.
 #[derive(Clone, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub struct Hosted {
     /// The secret connection string for the customer's products. It has no expiry date.
     pub connection: String,

@@ -13,7 +13,6 @@ use serde::{Deserialize, Serialize};
 /// Deletes a customer's account on the hosting cluster, with its products and tokens.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct StopHosting {
     /// The customer's external ID or name.
     pub customer: Option<String>,
@@ -41,7 +40,6 @@ impl StopHosting {
 
 /// A hosted virtual account whose licenses and grace periods have all ended.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub struct EndedTenant {
     pub smart_account: String,
     pub virtual_account: String,

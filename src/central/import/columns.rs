@@ -15,7 +15,6 @@ const MAX_UNKNOWN: usize = 25;
 const MAX_TITLE: usize = 60;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum Column {
     Customer,
     VirtualAccount,

@@ -9,7 +9,7 @@ use crate::store::{FormerName, Index, ascending};
 use documents::{BillingKind, Digest};
 use indexmap::IndexMap;
 use license::Millis;
-use orders::{Day, NewLine, OrderRecord, SaleLine, check_term, fingerprint};
+use orders::{Day, NewLine, OrderRecord, check_term, fingerprint};
 use serde_json::json;
 use std::collections::HashMap;
 use web::view::counted;
@@ -260,10 +260,8 @@ impl<'a> Run<'a> {
             let start = line.first_day.map_or(self.change.now, Day::start);
             let checked = row.length.end(start).and_then(|end| check_term(line.quantity, start, end));
             if self.at(row, checked)?.is_some() {
-                let line = NewLine { billing: line.billing.or(Some(BillingKind::Prepaid)), ..line.clone() };
-                let mut line = SaleLine::from(line);
-                line.months = row.months();
-                lines.push(line);
+                let billing = line.billing.or(Some(BillingKind::Prepaid));
+                lines.push(NewLine { billing, months: row.months(), ..line.clone() });
                 self.adds(row, Some(&book.account.name));
             }
         }

@@ -1,9 +1,7 @@
 //! Sends the events to each webhook: in order, and at least once, also across a restart.
 
-use crate::api::AdminReply;
-use crate::events::{
-    Event, Webhook, WebhookSecret, all_webhooks, find_webhook, next_event, update_webhook, webhook_now,
-};
+use crate::api::Reply;
+use crate::events::{Webhook, WebhookSecret, all_webhooks, find_webhook, next_event, update_webhook, webhook_now};
 use crate::settings::settings_with_key;
 use crate::shared::Shared;
 use crate::store::CentralEvent;
@@ -71,7 +69,7 @@ struct Failure {
 }
 
 /// Makes one attempt, and stores its result.
-async fn send(shared: &Shared, hook: &Webhook, event: Event) -> Result<Option<Failure>, Problem> {
+async fn send(shared: &Shared, hook: &Webhook, event: CentralEvent) -> Result<Option<Failure>, Problem> {
     // With the time, the id also differs between two restores of one backup.
     let id = format!("evt_{}_{}", event.seq, event.at.0);
     let body = json!({ "type": event.kind, "timestamp": machine::rfc3339(event.at), "data": event });
@@ -107,13 +105,11 @@ async fn send(shared: &Shared, hook: &Webhook, event: Event) -> Result<Option<Fa
 }
 
 /// Sends an event of the kind `test` at once. It has the number 0.
-pub async fn send_test_event(shared: &Shared, name: String) -> Result<AdminReply, Problem> {
+pub async fn send_test_event(shared: &Shared, name: String) -> Result<Reply, Problem> {
     let hook = shared.read(move |snapshot| find_webhook(snapshot, &name)).await?;
     let (at, message) = ((shared.service.clock)(), "This is a test.".to_owned());
-    match send(shared, &hook, CentralEvent { at, kind: "test".into(), message, ..CentralEvent::default() }.into())
-        .await?
-    {
-        None => Ok(AdminReply::Done(format!("The test event was delivered to webhook {}.", hook.row.name))),
+    match send(shared, &hook, CentralEvent { at, kind: "test".into(), message, ..CentralEvent::default() }).await? {
+        None => Ok(Reply::Done(format!("The test event was delivered to webhook {}.", hook.row.name))),
         Some(Failure { why, .. }) => Err(RefusalReason::InUse.problem(format!("the test was not delivered: {why}"))),
     }
 }

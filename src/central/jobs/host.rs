@@ -1,10 +1,10 @@
 //! The requests that call the hosting cluster. The cluster calls central back, so they hold no lock of the store.
 
-use crate::api::{AdminReply, HostingRequest, Reply};
+use crate::api::{Reply, Request};
 use crate::caller::Caller;
 use crate::hosting::{
-    CODE_DAYS, Cluster, ClusterAccess, Hosted, StopHosting, Tenant, TenantFacts, cluster_access, forget_tenant,
-    hosted_connection, save_cluster, save_connection, stoppable_account,
+    CODE_DAYS, Cluster, ClusterAccess, Hosted, StopHosting, Tenant, cluster_access, forget_tenant, hosted_connection,
+    save_cluster, save_connection, stoppable_account,
 };
 use crate::public_url::vendor_string;
 use crate::servers::{Site, add_code, is_held};
@@ -17,21 +17,17 @@ use net::{AdminError, Kind, Problem};
 const CANDIDATES: usize = 5;
 
 /// Carries out `request` if it calls the cluster. The caller has checked the access.
-pub async fn call_cluster(
-    shared: &Shared,
-    caller: &Caller,
-    request: &HostingRequest,
-) -> Result<Option<Reply>, Problem> {
+pub async fn call_cluster(shared: &Shared, caller: &Caller, request: &Request) -> Result<Option<Reply>, Problem> {
     let access = match request {
-        HostingRequest::Show | HostingRequest::Ended | HostingRequest::Remove => return Ok(None),
-        HostingRequest::Stop(request) => {
-            return Ok(Some(AdminReply::Done(stop(shared, caller, request.clone()).await?).into()));
+        Request::StopHosting(request) => {
+            return Ok(Some(Reply::Done(stop(shared, caller, request.clone()).await?)));
         }
-        HostingRequest::Add(site) => return Ok(Some(Reply::Hosted(host(shared, caller, site.clone()).await?))),
-        HostingRequest::Set(access) => access.clone(),
-        HostingRequest::Refresh => shared.read(cluster_access).await?,
+        Request::Host(site) => return Ok(Some(Reply::Hosted(host(shared, caller, site.clone()).await?))),
+        Request::SetHosting(access) => access.clone(),
+        Request::RefreshHosting => shared.read(cluster_access).await?,
+        _ => return Ok(None),
     };
-    Ok(Some(AdminReply::Done(set_cluster(shared, caller, access).await?).into()))
+    Ok(Some(Reply::Done(set_cluster(shared, caller, access).await?)))
 }
 
 /// The error with its cause and its next step, in one line.
@@ -97,13 +93,18 @@ async fn host(shared: &Shared, caller: &Caller, site: Site) -> Result<Hosted, Pr
     let _one_setup = shared.setups.lock("virtual account", id).await;
     let found = shared.read(move |snapshot| {
         let found = site.find(snapshot)?;
-        let has_siblings = snapshot.keys(&["virtual-account", &found.smart_account])?.len() > 1;
-        let external_id = snapshot.smart_account(&found.smart_account)?.details.external_id;
-        let facts = TenantFacts { external_id, is_held: is_held(snapshot)? };
-        Ok((hosted_connection(snapshot, &found)?, has_siblings, facts, found))
+        let stored = hosted_connection(snapshot, &found)?;
+        let tenant = Tenant {
+            has_siblings: snapshot.keys(&["virtual-account", &found.smart_account])?.len() > 1,
+            external_id: snapshot.smart_account(&found.smart_account)?.details.external_id,
+            smart_account: found.smart_account,
+            virtual_account: found.name,
+            bound: found.bound,
+            is_held: is_held(snapshot)?,
+        };
+        Ok((found.id, stored, tenant))
     });
-    let (stored, has_siblings, facts, VirtualAccount { id, smart_account, name, bound, .. }) = found.await?;
-    let tenant = Tenant { smart_account, virtual_account: name, has_siblings, bound, account_name: None };
+    let (id, stored, tenant) = found.await?;
     let (smart, va) = (tenant.smart_account.clone(), tenant.virtual_account.clone());
     let new_code = async {
         let code = shared.change(&caller.actor, move |snapshot, change| {
@@ -113,7 +114,7 @@ async fn host(shared: &Shared, caller: &Caller, site: Site) -> Result<Hosted, Pr
         });
         code.await.map_err(|problem| AdminError::new(Kind::Limit, problem.detail))
     };
-    let account = cluster.host_with(shared.service.keys().root(), &tenant, &facts, new_code).await.map_err(problem)?;
+    let account = cluster.host(shared.service.keys().root(), &tenant, new_code).await.map_err(problem)?;
     let Tenant { smart_account, virtual_account, .. } = tenant;
     let hosted = |connection, variable| Hosted {
         connection,

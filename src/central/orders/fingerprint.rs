@@ -11,7 +11,7 @@ pub fn fingerprint(request: &impl Serialize) -> Digest {
 }
 
 /// The JSON of a request without its null fields.
-pub fn given_values(request: &impl Serialize) -> Value {
+fn given_values(request: &impl Serialize) -> Value {
     fn trim(value: &mut Value) {
         match value {
             Value::Object(members) => {

@@ -88,15 +88,14 @@ pub use catalog::{
     requires_release_date, rules_in_words, set_release_date_required,
 };
 pub use day::Day;
-pub use fingerprint::{fingerprint, given_values};
+pub use fingerprint::fingerprint;
 pub use holdings::{ROOM, Unrenewed, to_json};
 pub use length::Length;
 pub use line::{End, Expiry, OrderLine, TermKind};
 pub use order::{OrderEvent, OrderRecord};
 pub use sell::{
-    AddOrder, Booked, Booking, BookingOptions, CancelOrder, ChangeOrder, Entitle, FindOrders, NewLine, OrderAction,
-    OrderRequest, RenewOrder, Renewal, RenewalRules, Sale, SaleLine, SetLicense, SetPolicy, check_purchase, check_term,
-    tag_and_quantity,
+    AddOrder, Booked, Booking, BookingOptions, CancelOrder, ChangeOrder, FindOrders, NewLine, OrderAction, RenewOrder,
+    RenewalRules, SetLicense, SetPolicy, check_purchase, check_term, tag_and_quantity,
 };
 pub use show::{
     Effect, Holding, LineRow, LineStatus, OrderReply, OrderRow, QuantityFrom, Quote, Subscription, SubscriptionRow,

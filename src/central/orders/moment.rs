@@ -17,7 +17,6 @@ const EXPECTED: &str =
 
 /// A date, or a time with or without a time zone.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct Moment {
     /// The date as it was written, in any time zone.
     date: Day,

@@ -3,7 +3,7 @@
 use super::customer::{page_of, place};
 use super::values::{number, text};
 use super::{Answer, App, Viewer, entered};
-use crate::api::{AdminRequest, CustomerKey, CustomerRequest};
+use crate::api::{CustomerKey, Request};
 use crate::customers::Destination;
 use crate::servers::{OFFLINE_DAYS, OfflineTerms};
 use crate::store::CustomerDetails;
@@ -50,14 +50,14 @@ async fn rename(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer
     let [smart_account, virtual_account] = names(&uri);
     let name = form.text("name");
     let (back, request) = match virtual_account.is_empty() {
-        true => (page_of(&name), AdminRequest::RenameAccount { smart_account, name }),
-        false => (page_of(&smart_account), AdminRequest::RenameVirtualAccount { smart_account, virtual_account, name }),
+        true => (page_of(&name), Request::RenameAccount { smart_account, name }),
+        false => (page_of(&smart_account), Request::RenameVirtualAccount { smart_account, virtual_account, name }),
     };
-    let Err(problem) = app.shared.admin(viewer.caller(), request).await else { return Ok(see_other(&back)) };
+    let Err(problem) = app.shared.request(viewer.caller(), request).await else { return Ok(see_other(&back)) };
     rename_page(&viewer, &uri, entered(form, problem))
 }
 
-pub async fn details(app: &App, viewer: &Viewer, name: &str) -> Result<CustomerDetails, Response> {
+async fn details(app: &App, viewer: &Viewer, name: &str) -> Result<CustomerDetails, Response> {
     let name = name.to_owned();
     Ok(app.read(viewer, move |snapshot, caller| snapshot.smart_account_for(caller, &name)).await?.details)
 }
@@ -98,8 +98,8 @@ async fn set_details(
     if let Err(error) = merge(&detail_fields(details(&app, viewer.operator()?, &smart).await?), &mut form) {
         return details_page(&app, &viewer, &uri, Entered::refused(form, error)).await;
     }
-    let request = CustomerRequest::SetDetails(CustomerKey::Name(smart.clone()), entered_details(&form));
-    let Err(problem) = app.shared.request(viewer.caller(), request.into()).await else {
+    let request = Request::SetDetails(CustomerKey::Name(smart.clone()), entered_details(&form));
+    let Err(problem) = app.shared.request(viewer.caller(), request).await else {
         return Ok(see_other(&page_of(&smart)));
     };
     details_page(&app, &viewer, &uri, entered(form, problem)).await
@@ -127,8 +127,8 @@ async fn move_site(State(app): State<Arc<App>>, Extension(viewer): Extension<Vie
     let [smart_account, virtual_account] = names(&uri);
     let destination = Destination { to: form.text("to"), name: text(&form, "name") };
     let back = page_of(&destination.to);
-    let request = CustomerRequest::Move { smart_account, virtual_account, destination };
-    let Err(problem) = app.shared.request(viewer.caller(), request.into()).await else { return Ok(see_other(&back)) };
+    let request = Request::MoveSite { smart_account, virtual_account, destination };
+    let Err(problem) = app.shared.request(viewer.caller(), request).await else { return Ok(see_other(&back)) };
     move_page(&viewer, &uri, entered(form, problem))
 }
 
@@ -181,7 +181,7 @@ async fn set_offline(
     let saved = async {
         let terms =
             OfflineTerms { days: number(&form, "days")?, permanent_proof: Some(form.text("permanent") == "yes") };
-        app.shared.admin(viewer.caller(), AdminRequest::SetOfflineTerms { smart_account, virtual_account, terms }).await
+        app.shared.request(viewer.caller(), Request::SetOfflineTerms { smart_account, virtual_account, terms }).await
     };
     let Err(problem) = saved.await else { return Ok(see_other(&back)) };
     offline_page(&app, &viewer, &uri, entered(form, problem)).await

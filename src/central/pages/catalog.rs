@@ -3,7 +3,7 @@
 use super::new_license::Kind;
 use super::values::{confirmed, text};
 use super::{Answer, App, Viewer, customer, entered, new_license, not_found, policy, subscription_state};
-use crate::api::{AdminReply, AdminRequest, SalesReply, SalesRequest};
+use crate::api::{Reply, Request};
 use crate::sales::{Exception, SetCatalog, catalog_key, load_catalog};
 use crate::store::Page;
 use crate::worklists::Worklists;
@@ -155,10 +155,10 @@ pub async fn save(
         }
         let Description { name, export_controlled, covered_by, policy } = policy::read(&form)?;
         let asked = SetCatalog { tag: tag.clone(), name, export_controlled, covered_by, policy, dry_run };
-        app.shared.admin(viewer.caller(), AdminRequest::Sales(SalesRequest::SetCatalog(asked))).await
+        app.shared.request(viewer.caller(), Request::SetCatalog(asked)).await
     };
     match saved.await {
-        Ok(AdminReply::Sales(SalesReply::Reach(reach))) if dry_run => {
+        Ok(Reply::Reach(reach)) if dry_run => {
             let fields = confirmed(&form, policy::NAMES, "Change license", &web::words::rules(&reach.done), None)
                 .cancel(&page_of(&tag));
             let shell = viewer
@@ -178,6 +178,6 @@ pub async fn confirm_remove(State(app): State<Arc<App>>, Extension(viewer): Exte
 }
 
 pub async fn remove(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri, _: Form) -> Answer {
-    app.ask(&viewer, AdminRequest::Sales(SalesRequest::RemoveFromCatalog { tag: query(&uri, "tag") })).await?;
+    app.ask(&viewer, Request::RemoveFromCatalog { tag: query(&uri, "tag") }).await?;
     Ok(see_other(HREF))
 }

@@ -3,8 +3,7 @@
 use super::accounts::customer;
 use super::advanced::Advanced;
 use super::{
-    Answer, App, Viewer, account_forms, accounts, connect, hosting, not_found, orders, registrations, servers,
-    subscription_list,
+    Answer, App, Viewer, accounts, connect, hosting, not_found, orders, registrations, servers, subscription_list,
 };
 use crate::customers::{AccountRow, Customer, customer_history, show_customer};
 use crate::hosting::hosting_cluster;
@@ -248,7 +247,7 @@ pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<View
         shell = shell.part(next_step(&found));
     }
     shell.crumb = link("Customers", "/customers");
-    let details = account_forms::details(&app, &viewer, &found.name).await?;
+    let details = found.details.clone();
     let facts = [("External ID", details.external_id), ("Contact", details.contact)];
     let facts: Vec<_> = facts.into_iter().filter_map(|(name, text)| Some((name, Cell::from(text?)))).collect();
     if !facts.is_empty() {

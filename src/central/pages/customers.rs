@@ -4,7 +4,7 @@ use super::accounts::customer;
 use super::{Answer, App, Viewer, accounts, sell, sorted_by};
 use crate::caller::Caller;
 use crate::customers::{AccountRow, accounts_by_customer};
-use crate::store::{Snapshot, WithDetails};
+use crate::store::{CustomerDetails, Snapshot};
 use axum::Extension;
 use axum::extract::State;
 use axum::http::Uri;
@@ -26,8 +26,7 @@ const COLUMNS: &[Column] = &[
 ];
 
 /// `order_of` is the tag for a single order, if the list is its first step.
-fn row(of: &WithDetails<Vec<AccountRow>>, order_of: Option<&str>, viewer: &Viewer) -> Row {
-    let WithDetails { record: accounts, details } = of;
+fn row((details, accounts): (CustomerDetails, Vec<AccountRow>), order_of: Option<&str>, viewer: &Viewer) -> Row {
     let name = accounts[0].smart_account.as_str();
     let purchased =
         accounts.iter().flat_map(|account| account.purchased.values().copied()).fold(0, u64::saturating_add);
@@ -35,7 +34,7 @@ fn row(of: &WithDetails<Vec<AccountRow>>, order_of: Option<&str>, viewer: &Viewe
         accounts.iter().flat_map(|account| &account.usage).map(|used| used.in_use).fold(0, u64::saturating_add);
     let next =
         accounts.iter().flat_map(|account| &account.licenses).filter_map(|has| has.next_change(viewer.now)).min();
-    let missing = accounts::missing(accounts);
+    let missing = accounts::missing(&accounts);
     let missing = if missing > 0 { Cell::from(missing).class("short") } else { missing.into() };
     let servers = accounts.iter().filter(|account| account.server.is_some()).count();
     let verb = match order_of {
@@ -53,7 +52,7 @@ fn row(of: &WithDetails<Vec<AccountRow>>, order_of: Option<&str>, viewer: &Viewe
 pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
     let asked = sorted_by(&uri, "Customer");
     let order_of = (uri.path() != "/customers").then(|| asked.filter("show"));
-    let row = |own: WithDetails<Vec<AccountRow>>| row(&own, order_of, &viewer);
+    let row = |own| row(own, order_of, &viewer);
     let search = asked.search.clone();
     let list =
         move |snapshot: &Snapshot, caller: &Caller, window| accounts_by_customer(snapshot, caller, &search, window);

@@ -3,10 +3,10 @@
 use super::accounts::customer;
 use super::customer::{page_of, place};
 use super::{Answer, App, Viewer, entered, unexpected};
-use crate::api::{AdminReply, HostingRequest, Reply};
+use crate::api::{Reply, Request};
 use crate::hosting::{ClusterAccess, EndedTenant, Hosting, StopHosting, ended_tenants, has_licenses, show_hosting};
 use crate::servers::Site;
-use axum::extract::{Request, State};
+use axum::extract::State;
 use axum::http::Uri;
 use axum::response::Response;
 use axum::{Extension, Router};
@@ -118,17 +118,21 @@ async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>)
 }
 
 /// Shows the page with the result of a request.
-async fn act(app: &App, viewer: &Viewer, request: HostingRequest, form: Form) -> Answer {
+async fn act(app: &App, viewer: &Viewer, request: Request, form: Form) -> Answer {
     let mut shell = viewer.operator()?.shell(HREF, "Hosting");
-    match app.shared.request(viewer.caller(), request.into()).await {
-        Ok(Reply::Admin(AdminReply::Done(message))) => shell.notice = Some(message),
+    match app.shared.request(viewer.caller(), request).await {
+        Ok(Reply::Done(message)) => shell.notice = Some(message),
         Ok(_) => return Err(unexpected()),
         Err(problem) => shell = shell.entered(entered(form, problem)),
     }
     page(app, viewer, shell).await
 }
 
-async fn set(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, request: Request) -> Answer {
+async fn set(
+    State(app): State<Arc<App>>,
+    Extension(viewer): Extension<Viewer>,
+    request: axum::extract::Request,
+) -> Answer {
     viewer.operator()?;
     let form = Form::with_files(request).await?;
     let access = ClusterAccess::new(
@@ -136,7 +140,7 @@ async fn set(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, 
         form.get("identity").to_string(),
         form.get("cluster-ca").to_string(),
     );
-    act(&app, &viewer, HostingRequest::Set(access), form).await
+    act(&app, &viewer, Request::SetHosting(access), form).await
 }
 
 async fn confirm_remove(Extension(viewer): Extension<Viewer>) -> Answer {
@@ -147,7 +151,7 @@ async fn confirm_remove(Extension(viewer): Extension<Viewer>) -> Answer {
 }
 
 async fn remove(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Answer {
-    act(&app, &viewer, HostingRequest::Remove, Form::default()).await
+    act(&app, &viewer, Request::RemoveHosting, Form::default()).await
 }
 
 fn customer_frame(viewer: &Viewer, name: &str) -> Shell {
@@ -178,8 +182,7 @@ fn site_of(uri: &Uri) -> Site {
 }
 
 async fn host(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
-    let hosted = match app.shared.request(viewer.operator()?.caller(), HostingRequest::Add(site_of(&uri)).into()).await
-    {
+    let hosted = match app.shared.request(viewer.operator()?.caller(), Request::Host(site_of(&uri))).await {
         Ok(Reply::Hosted(hosted)) => hosted,
         Ok(_) => return Err(unexpected()),
         Err(problem) => return Ok(confirmation(&viewer, &uri, entered(Form::default(), problem))),
@@ -211,10 +214,10 @@ async fn confirm_stop(State(app): State<Arc<App>>, Extension(viewer): Extension<
 }
 
 async fn stop(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri, form: Form) -> Answer {
-    let request = HostingRequest::Stop(StopHosting::new(site_of(&uri), form.text("force") == "yes"));
+    let request = Request::StopHosting(StopHosting::new(site_of(&uri), form.text("force") == "yes"));
     let mut shell = viewer.operator()?.shell(HREF, "Hosting");
-    match app.shared.request(viewer.caller(), request.into()).await {
-        Ok(Reply::Admin(AdminReply::Done(message))) => shell.notice = Some(message),
+    match app.shared.request(viewer.caller(), request).await {
+        Ok(Reply::Done(message)) => shell.notice = Some(message),
         Ok(_) => return Err(unexpected()),
         Err(problem) => shell = warning(shell, prose(&format!("Hosting was not stopped: {}.", problem.detail))),
     }

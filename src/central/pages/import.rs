@@ -1,7 +1,7 @@
 //! The import of a spreadsheet: the file, then its questions, errors or preview, then the result.
 
 use super::{Answer, App, Viewer, entered, unexpected};
-use crate::api::{AdminReply, ShopReply, ShopRequest};
+use crate::api::{Reply, Request};
 use crate::import::{Column, Import, MAX_FILE, PreviewRow, Reading, Report};
 use axum::body::Bytes;
 use axum::extract::multipart::MultipartError;
@@ -143,8 +143,8 @@ async fn check(app: &App, viewer: &Viewer, upload: &Upload, answers: &[String], 
             return start(viewer, Some(why));
         }
     }
-    let request = ShopRequest::Import(Import { file: Der(upload.file.to_vec()), reading, dry_run });
-    let AdminReply::Shop(ShopReply::Import(report)) = app.ask(viewer, request.into()).await? else {
+    let request = Request::Import(Import { file: Der(upload.file.to_vec()), reading, dry_run });
+    let Reply::Import(report) = app.ask(viewer, request).await? else {
         return Err(unexpected());
     };
     let next = |title, button, fields: Vec<Field>| {

@@ -3,7 +3,7 @@
 use super::accounts::customer;
 use super::{Answer, App, Viewer};
 use crate::caller::Caller;
-use crate::events::{AuditRow, last_audit, list_audit, plain_events_after};
+use crate::events::{AuditRow, events_after, last_audit, list_audit};
 use crate::sales::list_changes;
 use crate::servers::{MeterSum, latest_metered};
 use crate::store::{CentralEvent, Order, Page, Snapshot, Window};
@@ -99,7 +99,7 @@ pub async fn usage(State(app): State<Arc<App>>, Extension(viewer): Extension<Vie
 }
 
 pub async fn events(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
-    let events = app.read(viewer.operator()?, |snapshot, _| plain_events_after(snapshot, 0, u64::MAX)).await?;
+    let events = app.read(viewer.operator()?, |snapshot, _| events_after(snapshot, 0, u64::MAX)).await?;
     let row = |event: CentralEvent| {
         let of = [event.account.as_str(), &event.server].join(" ").trim().to_owned();
         Row { time: Time(event.at), who: of.into(), what: event.kind.into(), about: event.message }

@@ -41,7 +41,7 @@ mod two_factor;
 mod values;
 mod webhooks;
 
-use crate::api::{AdminReply, AdminRequest};
+use crate::api::{Reply, Request};
 use crate::caller::Caller;
 use crate::refusal::CentralError;
 use crate::shared::{Shared, limit};
@@ -169,8 +169,8 @@ type Answer = Result<Response, Response>;
 
 impl App {
     /// Carries out a request of the viewer. An error becomes a page.
-    async fn ask(&self, viewer: &Viewer, request: AdminRequest) -> Result<AdminReply, Response> {
-        self.shared.admin(viewer.caller(), request).await.map_err(|problem| refused(&problem))
+    async fn ask(&self, viewer: &Viewer, request: Request) -> Result<Reply, Response> {
+        self.shared.request(viewer.caller(), request).await.map_err(|problem| refused(&problem))
     }
 
     /// Reads from a snapshot. `work` must limit its result to what the caller may see.

@@ -4,7 +4,7 @@ use super::account_forms::{detail_fields, entered_details};
 use super::advanced::Advanced;
 use super::customer::{named, page_of};
 use super::{Answer, App, Viewer, connect, entered, subscription_state, unexpected};
-use crate::api::{AdminRequest, CustomerRequest, InvitationRequest, Reply, Request};
+use crate::api::{Reply, Request};
 use crate::servers::{NewInvitation, Site};
 use crate::store::CustomerDetails;
 use axum::Extension;
@@ -62,10 +62,10 @@ pub async fn customer(
     let known = found.accounts.iter().any(|row| row.virtual_account.as_ref() == Some(&va));
     let virtual_accounts = vec![va.clone()];
     let has_details = ["external-id", "contact"].iter().any(|name| !form.text(name).is_empty());
-    let create: Option<Request> = if has_details {
-        Some(CustomerRequest::Add { name: smart.clone(), virtual_accounts, details: entered_details(&form) }.into())
+    let create = if has_details {
+        Some(Request::AddCustomer { name: smart.clone(), virtual_accounts, details: entered_details(&form) })
     } else {
-        (!known).then(|| AdminRequest::CreateAccount { smart_account: smart.clone(), virtual_accounts }.into())
+        (!known).then(|| Request::CreateAccount { smart_account: smart.clone(), virtual_accounts })
     };
     if let Some(create) = create
         && let Err(problem) = app.shared.request(viewer.caller(), create).await
@@ -73,7 +73,7 @@ pub async fn customer(
         return customer_page(&viewer, &uri, entered(form, problem));
     }
     let new = NewInvitation { site: Site::named(smart.clone(), Some(va.clone())), days: None };
-    let invited = match app.shared.request(viewer.caller(), InvitationRequest::Create(new).into()).await {
+    let invited = match app.shared.request(viewer.caller(), Request::Invite(new)).await {
         Ok(Reply::Invitation(Some(invited))) => invited,
         Ok(_) => return Err(unexpected()),
         Err(problem) => return customer_page(&viewer, &uri, entered(form, problem)),
@@ -84,13 +84,12 @@ pub async fn customer(
     ]);
     let code = invited.invitation.parse::<Invitation>().map_err(|_| unexpected())?.code;
     let mut values = vec![
-        ("long-invitation", "Long invitation", invited.long_invitation.clone()),
         ("smart", "Smart account", smart),
         ("va", "Virtual account", va),
         ("code", "Registration code", code.to_string()),
     ];
     values.extend(connect::values(&app, &viewer).await?);
-    let says = "A server with release 0.6.0 needs the long invitation, and an older one the other values.".into();
+    let says = "A server before release 0.7.0 needs these values instead of the invitation.".into();
     let parts = Copies { title: "Values for the customer", says, values };
     Ok(shell
         .part(invited.warning.as_deref().map(|warning| prose(warning).class("warning line")))

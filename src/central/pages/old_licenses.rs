@@ -1,7 +1,7 @@
 //! The list of old licenses.
 
 use super::{Answer, App, Viewer, entered};
-use crate::api::AdminRequest;
+use crate::api::Request;
 use crate::caller::Caller;
 use crate::sales::{OldLicense, SetOldLicense};
 use crate::store::{Index, Snapshot};
@@ -66,10 +66,10 @@ pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<View
     catalog(&app, &viewer, &uri, Entered::default()).await
 }
 
-fn request(form: &Form) -> Result<AdminRequest, Problem> {
+fn request(form: &Form) -> Result<Request, Problem> {
     let [description, tag, name, quantity, smart] =
         ["old", "tag", "name", "quantity", "smart"].map(|field| form.get(field).trim().to_owned());
-    Ok(AdminRequest::SetOldLicense(SetOldLicense {
+    Ok(Request::SetOldLicense(SetOldLicense {
         sha256: description
             .strip_prefix("sha256:")
             .map_or(Ok(Digest::of_text(&description)), str::parse)
@@ -86,7 +86,7 @@ fn request(form: &Form) -> Result<AdminRequest, Problem> {
 }
 
 pub async fn save(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri, form: Form) -> Answer {
-    let saved = async { app.shared.admin(viewer.caller(), request(&form)?).await };
+    let saved = async { app.shared.request(viewer.caller(), request(&form)?).await };
     let Err(problem) = saved.await else { return Ok(see_other(HREF)) };
     catalog(&app, &viewer, &uri, entered(form, problem)).await
 }

@@ -6,7 +6,7 @@ use super::{
     Answer, App, Viewer, customer, entered, order_confirmation, subscription_list, subscription_state, subscriptions,
     unexpected,
 };
-use crate::api::{AdminReply, Reply, Request};
+use crate::api::{Reply, Request};
 use crate::customers::Customer;
 use crate::sales::{load_catalog, preview_order};
 use crate::store::SmartAccount;
@@ -18,8 +18,7 @@ use documents::{BillingKind, RefusalReason};
 use license::{MAX_COUNT, MAX_GRACE_DAYS};
 use net::Problem;
 use orders::{
-    AddOrder, Booking, CancelOrder, Catalog, ChangeOrder, Day, NewLine, OrderAction, OrderRow, PolicyChange,
-    RenewOrder, Renewal, Sale, SaleLine,
+    AddOrder, Booking, CancelOrder, Catalog, ChangeOrder, Day, NewLine, OrderAction, OrderRow, PolicyChange, RenewOrder,
 };
 use std::sync::Arc;
 use web::cell::{Cell, link};
@@ -333,7 +332,7 @@ pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<View
     form_page(&app, viewer.operator()?, &uri, Entered::default()).await
 }
 
-fn new_order(form: &Form, smart_account: String, catalog: &Catalog) -> Result<Sale, Problem> {
+fn new_order(form: &Form, smart_account: String, catalog: &Catalog) -> Result<AddOrder, Problem> {
     let virtual_account = form.text("place").strip_prefix(&format!("{smart_account}/")).map(str::to_owned);
     let virtual_account = virtual_account.ok_or_else(|| Problem::invalid("choose a virtual account").at("place"))?;
     let has_term = ["last", "days", "months", "years"].iter().any(|name| text(form, name).is_some());
@@ -346,6 +345,8 @@ fn new_order(form: &Form, smart_account: String, catalog: &Catalog) -> Result<Sa
         first_day: value(form, "first")?,
         last_day: value(form, "last")?,
         days: number(form, "days")?,
+        months: number(form, "months")?,
+        years: number(form, "years")?,
         billing: [BillingKind::Prepaid, BillingKind::Usage].into_iter().find(|b| b.as_str() == form.text("billing")),
         policy: PolicyChange {
             over_use: value(form, "over-use")?,
@@ -357,14 +358,8 @@ fn new_order(form: &Form, smart_account: String, catalog: &Catalog) -> Result<Sa
         ..NewLine::default()
     };
     let reference = text(form, "reference");
-    let mut sale = Sale::from(AddOrder { smart_account, virtual_account, reference, lines: Vec::new() });
-    for (tag, quantity) in items(form, catalog)? {
-        let mut line = SaleLine::from(NewLine { tag, quantity, ..shared.clone() });
-        line.months = number(form, "months")?;
-        line.years = number(form, "years")?;
-        sale.lines.push(line);
-    }
-    Ok(sale)
+    let lines = items(form, catalog)?.into_iter().map(|(tag, quantity)| NewLine { tag, quantity, ..shared.clone() });
+    Ok(AddOrder { smart_account, virtual_account, virtual_account_id: None, reference, lines: lines.collect() })
 }
 
 fn request(form: &Form, uri: &Uri, catalog: &Catalog) -> Result<OrderAction, Problem> {
@@ -375,11 +370,17 @@ fn request(form: &Form, uri: &Uri, catalog: &Catalog) -> Result<OrderAction, Pro
         Action::Set => subscription_state::request(form, catalog)?,
         Action::Add => OrderAction::Add(new_order(form, buyer(uri, form), catalog)?),
         Action::Renew => {
-            let mut renewal = Renewal::from(RenewOrder { reference, line, last_day, days, quantity });
-            renewal.first_day = value(form, "first")?;
-            renewal.months = number(form, "months")?;
-            renewal.years = number(form, "years")?;
-            renewal.rules = value(form, "rules")?;
+            let renewal = RenewOrder {
+                reference,
+                line,
+                last_day,
+                days,
+                quantity,
+                first_day: value(form, "first")?,
+                months: number(form, "months")?,
+                years: number(form, "years")?,
+                rules: value(form, "rules")?,
+            };
             OrderAction::Renew(order, renewal)
         }
         Action::Change => OrderAction::Change(order, ChangeOrder { reference, line, quantity, from, last_day }),
@@ -404,8 +405,8 @@ pub async fn send(State(app): State<Arc<App>>, Extension(viewer): Extension<View
     if let Some(key) = text(&form, "confirmed") {
         let mut confirmed = booking.clone();
         confirmed.options.quote = text(&form, "quote");
-        match app.shared.request(viewer.caller(), Request::from(confirmed).once(key)).await {
-            Ok(Reply::Admin(AdminReply::Order(reply))) => return Ok(see_other(&page_of(&reply.order.id))),
+        match app.shared.request(viewer.caller(), Request::Book(confirmed).once(key)).await {
+            Ok(Reply::Order(reply)) => return Ok(see_other(&page_of(&reply.order.id))),
             Ok(_) => return Err(unexpected()),
             Err(problem) if RefusalReason::of(&problem) == Some(RefusalReason::Changed) => {
                 shell = shell.entered(entered(Form::default(), problem))

@@ -7,7 +7,7 @@ use crate::caller::Caller;
 use crate::refusal::CentralError;
 use crate::sales::{find_order, list_order_lines, order_book, show_order};
 use crate::servers::invitation_of_sale;
-use crate::store::{Page, Snapshot, WithDetails};
+use crate::store::{CustomerDetails, Page, Snapshot};
 use axum::Extension;
 use axum::extract::State;
 use axum::http::Uri;
@@ -96,7 +96,7 @@ fn columns() -> Vec<Column> {
 }
 
 /// For an order with one line; see [`OrderRow::split`].
-fn row(WithDetails { record: order, details }: WithDetails<OrderRow>) -> Row {
+fn row((details, order): (CustomerDetails, OrderRow)) -> Row {
     let head = cells![link(&order.id, page_of(&order.id)), order.reference.as_ref(), customer_of(&order)];
     let [customer_id, account_id] =
         [order.smart_account_id, order.virtual_account_id].map(|id| id.map(|id| id.to_string()));
@@ -112,7 +112,10 @@ fn row(WithDetails { record: order, details }: WithDetails<OrderRow>) -> Row {
 }
 
 pub fn table_of(orders: Vec<OrderRow>) -> Table {
-    Table::small(&columns(), orders.into_iter().flat_map(OrderRow::split).map(|order| row(order.into())))
+    Table::small(
+        &columns(),
+        orders.into_iter().flat_map(OrderRow::split).map(|order| row((CustomerDetails::default(), order))),
+    )
 }
 
 pub async fn all(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
@@ -126,10 +129,7 @@ pub async fn all(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewe
             let lines = orders.into_iter().flat_map(OrderRow::split);
             Page::of(lines.filter(|order| status.is_empty() || order.lines[0].status == status).collect(), window)
         };
-        page.try_map(|order| {
-            let customer = order.smart_account_id;
-            snapshot.with_details(order, customer)
-        })
+        page.try_map(|order| Ok((snapshot.details(order.smart_account_id)?, order)))
     };
     let statuses = LineStatus::ALL.map(|status| (status.name(), status_name(status)));
     let table = app.table(&viewer, &asked, (&columns(), ""), list, row).await?;

@@ -3,7 +3,7 @@
 use super::accounts::customer;
 use super::{Answer, App, Viewer, entered, not_found, refused};
 use crate::access::{TokenRow, all_users, list_tokens};
-use crate::api::{AdminReply, AdminRequest, OperateRequest};
+use crate::api::{Reply, Request};
 use crate::store::UserRecord;
 use axum::extract::{Path, State};
 use axum::http::Uri;
@@ -73,12 +73,12 @@ async fn act(
     viewer: &Viewer,
     mut shell: Shell,
     form: Form,
-    request: Result<AdminRequest, Problem>,
+    request: Result<Request, Problem>,
     secret: Option<(&'static str, String)>,
 ) -> Shell {
-    let done = async { app.shared.admin(viewer.caller(), request?).await };
+    let done = async { app.shared.request(viewer.caller(), request?).await };
     match done.await {
-        Ok(AdminReply::Done(message)) => shell.notice = Some(message),
+        Ok(Reply::Done(message)) => shell.notice = Some(message),
         Ok(_) => {}
         Err(problem) => return shell.entered(entered(form, problem)),
     }
@@ -136,7 +136,7 @@ async fn create_user(
     let (shell, name, password) = (viewer.operator()?.shell(USERS, "Users"), form.text("name"), random::token());
     let hash = hashed(&app, &name, &password).await;
     let request = access(&form).and_then(|smart_account| {
-        Ok(AdminRequest::CreateUser { name, smart_account, password_hash: hash?, must_change: true })
+        Ok(Request::CreateUser { name, smart_account, password_hash: hash?, must_change: true })
     });
     let shell = act(&app, &viewer, shell, form, request, Some(("Temporary password", password))).await;
     users(&app, &viewer, shell, &uri).await
@@ -160,10 +160,10 @@ async fn change_user(
         _ if name == viewer.user.name => Err(Problem::invalid("only another operator can do this to your user")),
         "password" => {
             let hash = hashed(&app, &name, &password).await;
-            hash.map(|password_hash| AdminRequest::SetPassword { name, password_hash, must_change: true })
+            hash.map(|password_hash| Request::SetPassword { name, password_hash, must_change: true })
         }
-        "factor" => Ok(OperateRequest::ResetTotp { name }.into()),
-        "delete" => Ok(AdminRequest::DeleteUser { name }),
+        "factor" => Ok(Request::ResetTotp { name }),
+        "delete" => Ok(Request::DeleteUser { name }),
         _ => return Err(not_found()),
     };
     let secret = (verb == "password").then_some(("Temporary password", password));
@@ -202,9 +202,9 @@ async fn create_token(
     let (id, secret) = (hex::encode(&pki::sha256(once.as_bytes())[..16]), random::token());
     let (description, hash) = (form.text("description"), Digest::of(secret.as_bytes()));
     let request = match form.text("access") == BILLING.0 {
-        true if form.text("smart").is_empty() => Ok(AdminRequest::CreateBillingToken { id, description, hash }),
+        true if form.text("smart").is_empty() => Ok(Request::CreateBillingToken { id, description, hash }),
         true => Err(Problem::invalid("a billing token is for all customers; leave this empty").at("smart")),
-        false => access(&form).map(|smart_account| AdminRequest::CreateToken { id, description, smart_account, hash }),
+        false => access(&form).map(|smart_account| Request::CreateToken { id, description, smart_account, hash }),
     };
     let shell = act(&app, &viewer, viewer.shell(TOKENS, "Tokens"), form, request, Some(("Bearer token", secret))).await;
     tokens(&app, &viewer, shell, &uri).await
@@ -217,7 +217,7 @@ async fn confirm_revoke(Extension(viewer): Extension<Viewer>, uri: Uri) -> Answe
 }
 
 async fn revoke(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
-    let request = Ok(AdminRequest::RevokeToken { id: query(&uri, "id") });
+    let request = Ok(Request::RevokeToken { id: query(&uri, "id") });
     let shell = act(&app, &viewer, viewer.shell(TOKENS, "Tokens"), Form::default(), request, None).await;
     tokens(&app, &viewer, shell, &Uri::from_static(TOKENS)).await
 }

@@ -2,7 +2,7 @@
 
 use super::values::{number, text, value};
 use super::{Answer, App, Viewer, catalog, customer, entered, not_found};
-use crate::api::{AdminRequest, SalesRequest};
+use crate::api::Request;
 use crate::customers::AccountRow;
 use axum::Extension;
 use axum::extract::State;
@@ -191,7 +191,7 @@ pub async fn save(
         let Description { name, export_controlled, covered_by, policy } = read(&form)?;
         let rules = SetLicense { name, export_controlled, covered_by, policy, ..SetLicense::default() };
         app.shared
-            .admin(caller, AdminRequest::SetLicense(SetLicense { smart_account, virtual_account, tag, ..rules }))
+            .request(caller, Request::SetLicense(SetLicense { smart_account, virtual_account, tag, ..rules }))
             .await
     };
     let Err(problem) = saved.await else { return Ok(see_other(&back)) };
@@ -209,6 +209,6 @@ pub async fn confirm_follow(State(app): State<Arc<App>>, Extension(viewer): Exte
 pub async fn follow(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri, _: Form) -> Answer {
     let [smart_account, virtual_account, tag] = place(&uri);
     let back = customer::page_of(&smart_account);
-    app.ask(&viewer, AdminRequest::Sales(SalesRequest::FollowCatalog { smart_account, virtual_account, tag })).await?;
+    app.ask(&viewer, Request::FollowCatalog { smart_account, virtual_account, tag }).await?;
     Ok(see_other(&back))
 }

@@ -2,9 +2,9 @@
 
 use super::accounts::customer;
 use super::{Answer, App, Viewer, unexpected};
-use crate::api::{AdminReply, AdminRequest};
+use crate::api::{Reply, Request};
 use crate::caller::Caller;
-use crate::servers::{ListedServer, ServerRow, list_servers, server_rows};
+use crate::servers::{ServerRow, list_servers, server_rows};
 use crate::store::{RESUME, ServerStatus, Snapshot};
 use axum::Extension;
 use axum::extract::State;
@@ -33,12 +33,10 @@ pub const COLUMNS: &[Column] = &[
 pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
     let asked = Asked::read(&uri);
     let table = if asked.filter("show") == "silent" {
-        let row = |server: &ListedServer, viewer: &Viewer| row(server.clone(), viewer);
+        let row = |server: &ServerRow, viewer: &Viewer| row(server.clone(), viewer);
         app.worklist(&viewer, &asked, COLUMNS, |lists, window| lists.troubled.page(window), row).await?
     } else {
-        let list = |snapshot: &Snapshot, caller: &Caller, window| {
-            list_servers(snapshot, caller, false, window)?.try_map(|row| ListedServer::new(snapshot, caller, row))
-        };
+        let list = |snapshot: &Snapshot, caller: &Caller, window| list_servers(snapshot, caller, false, window);
         app.table(&viewer, &asked, (COLUMNS, ""), list, |server| row(server, &viewer)).await?
     };
     let table =
@@ -71,12 +69,12 @@ pub fn verbs(row: &ServerRow, viewer: &Viewer) -> Vec<Verb> {
     actions.into_iter().map(|action| action.verb(&row.server, account)).collect()
 }
 
-pub fn row(ListedServer { row, awaits_resume }: ListedServer, viewer: &Viewer) -> Row {
+pub fn row(row: ServerRow, viewer: &Viewer) -> Row {
     let (status, verbs) = (status(&row, viewer.now), verbs(&row, viewer));
     let place = row.smart_account.zip(row.virtual_account).map(|(smart, va)| customer(format!("{smart}/{va}"), &smart));
     let cells = cells![
         place.unwrap_or_else(|| "No customer".into()),
-        Cell::from(status).below(awaits_resume.then(|| web::cell::prose(RESUME))),
+        Cell::from(status).below(row.awaits_resume.then(|| web::cell::prose(RESUME))),
         row.instances,
         MaybeTime(row.synchronized),
         Time(row.last_contact),
@@ -152,13 +150,13 @@ impl Action {
         }
     }
 
-    fn request(self, server: String, account: String, copy: Option<String>) -> AdminRequest {
+    fn request(self, server: String, account: String, copy: Option<String>) -> Request {
         match self {
-            Self::Readopt => AdminRequest::Readopt { server, copy },
-            Self::Revoke => AdminRequest::Revoke { server },
-            Self::Release => AdminRequest::Release { server, account },
-            Self::Approve => AdminRequest::ApproveRegistration { id: server },
-            Self::Withdraw => AdminRequest::RevokeRegistration { id: server },
+            Self::Readopt => Request::Readopt { server, copy },
+            Self::Revoke => Request::Revoke { server },
+            Self::Release => Request::Release { server, account },
+            Self::Approve => Request::ApproveRegistration { id: server },
+            Self::Withdraw => Request::RevokeRegistration { id: server },
         }
     }
 }
@@ -193,7 +191,7 @@ pub async fn act(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewe
     let action = Action::named(&form.get("action")).ok_or_else(unknown_action)?;
     let copy = Some(form.get("copy").trim().to_owned()).filter(|copy| !copy.is_empty());
     let request = action.request(form.get("server").to_string(), form.get("account").to_string(), copy);
-    let AdminReply::Done(sentence) = app.ask(&viewer, request).await? else { return Err(unexpected()) };
+    let Reply::Done(sentence) = app.ask(&viewer, request).await? else { return Err(unexpected()) };
     let mut shell = viewer.shell(action.page(), action.word()).verbs([Verb::link("Back to the list", action.page())]);
     shell.notice = Some(sentence);
     Ok(shell.page())

@@ -3,10 +3,10 @@
 use super::directory::{directories, role};
 use super::{Answer, App, Viewer, refused};
 use crate::access::all_users;
-use crate::api::OperateRequest;
+use crate::api::Request;
 use crate::backups::last_backup;
 use crate::settings::{BACKUP_FOLDER, GROUPS, load_settings};
-use axum::extract::{Request, State};
+use axum::extract::State;
 use axum::{Extension, Router};
 use connectors::Person;
 use connectors::directory::Tested;
@@ -63,11 +63,15 @@ async fn commit(app: &App, viewer: &Viewer, form: &mut Form) -> Result<(), Admin
     let invalid = |problem: Problem| AdminError::new(Kind::Invalid, problem.detail).at(problem.field);
     let _lock = app.edits.lock("settings", "").await;
     let settings = app.shared.read(load_settings).await.map_err(invalid)?;
-    let request = OperateRequest::SetSettings(changes(&GROUPS, &settings, form)?);
-    app.shared.admin(viewer.caller(), request.into()).await.map(drop).map_err(invalid)
+    let request = Request::SetSettings(changes(&GROUPS, &settings, form)?);
+    app.shared.request(viewer.caller(), request).await.map(drop).map_err(invalid)
 }
 
-async fn save(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, request: Request) -> Answer {
+async fn save(
+    State(app): State<Arc<App>>,
+    Extension(viewer): Extension<Viewer>,
+    request: axum::extract::Request,
+) -> Answer {
     let (mut shell, tests) = (viewer.operator()?.shell(HREF, "Settings"), request.uri().path() == TEST);
     let mut form = Form::with_files(request).await?;
     let result = match commit(&app, &viewer, &mut form).await {

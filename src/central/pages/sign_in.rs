@@ -4,7 +4,7 @@ use super::directory::{admit, directories};
 use super::guard::viewer;
 use super::{App, Viewer};
 use crate::access::{all_users, find_user, lacks_users, use_totp_code};
-use crate::api::AdminRequest;
+use crate::api::Request;
 use crate::caller::Caller;
 use crate::events::{note_failed_sign_in, note_sign_in};
 use crate::settings::load_settings;
@@ -116,9 +116,9 @@ impl Realm for App {
 
     async fn set_password(&self, name: &str, password: Zeroizing<String>) -> Result<(), Failure> {
         let password_hash = self.sign_in_guard.passwords.hash(name, password, MIN_PASSWORD_BYTES).await?;
-        let request = AdminRequest::SetPassword { name: name.to_owned(), password_hash, must_change: false };
+        let request = Request::SetPassword { name: name.to_owned(), password_hash, must_change: false };
         // A user needs no operator rights to change the own password.
-        let changed = self.shared.admin(Caller::operator(name), request).await;
+        let changed = self.shared.request(Caller::operator(name), request).await;
         changed
             .map(drop)
             .map_err(|problem| Failure::Unavailable(format!("The password was not changed: {}.", problem.detail)))

@@ -96,13 +96,17 @@ pub fn request(form: &Form, catalog: &Catalog) -> Result<OrderAction, Problem> {
     let id =
         text(form, "subscription").ok_or_else(|| Problem::invalid("give the subscription an ID").at("subscription"))?;
     let status = value(form, "status")?.ok_or_else(|| Problem::invalid("choose a status").at("status"))?;
-    let items = items(form, catalog)?.into_iter().map(|(tag, quantity)| SubscriptionItem::new(tag, quantity));
-    let mut state = SubscriptionState::new(status, items.collect());
-    state.customer = text(form, "customer");
-    state.customer_name = text(form, "smart");
-    state.virtual_account = text(form, "va");
-    state.paid_until = value(form, "last")?;
-    state.perpetual = text(form, "perpetual").is_some();
-    state.ends = text(form, "ends").is_some();
+    let items = items(form, catalog)?.into_iter().map(|(tag, quantity)| SubscriptionItem { tag, quantity });
+    let state = SubscriptionState {
+        customer: text(form, "customer"),
+        customer_name: text(form, "smart"),
+        virtual_account: text(form, "va"),
+        items: items.collect(),
+        status,
+        paid_until: value(form, "last")?,
+        perpetual: text(form, "perpetual").is_some(),
+        ends: text(form, "ends").is_some(),
+        event_time: None,
+    };
     Ok(OrderAction::Set(id, state))
 }

@@ -99,40 +99,30 @@ impl Action {
     }
 
     pub fn request(self, form: &Form) -> Result<SubscriptionAction, Problem> {
-        let mut event = SubscriptionEvent::default();
-        event.reference = text(form, "reference");
-        event.line = number(form, "line")?;
+        let event =
+            SubscriptionEvent { reference: text(form, "reference"), event_time: None, line: number(form, "line")? };
         let from = value::<Day>(form, "from")?.map(Day::start);
         let at_term_end = text(form, "at-term-end").is_some();
         let quantity = number(form, "quantity")?;
         Ok(match self {
-            Self::Renew => {
-                let mut request = RenewSubscription::default();
-                request.event = event;
-                request.last_day = value(form, "last")?;
-                request.days = number(form, "days")?;
-                request.months = number(form, "months")?;
-                request.years = number(form, "years")?;
-                request.quantity = quantity;
-                request.rules = value(form, "rules")?;
-                SubscriptionAction::Renew(request)
-            }
-            Self::Change => {
-                let mut request = ChangeSubscription::default();
-                request.event = event;
-                request.quantity = quantity;
-                request.tag = text(form, "tag");
-                request.from = from;
-                request.at_term_end = at_term_end;
-                SubscriptionAction::Change(request)
-            }
-            Self::Cancel => {
-                let mut request = CancelSubscription::default();
-                request.event = event;
-                request.from = from;
-                request.at_term_end = at_term_end;
-                SubscriptionAction::Cancel(request)
-            }
+            Self::Renew => SubscriptionAction::Renew(RenewSubscription {
+                event,
+                first_day: None,
+                last_day: value(form, "last")?,
+                days: number(form, "days")?,
+                months: number(form, "months")?,
+                years: number(form, "years")?,
+                quantity,
+                rules: value(form, "rules")?,
+            }),
+            Self::Change => SubscriptionAction::Change(ChangeSubscription {
+                event,
+                quantity,
+                tag: text(form, "tag"),
+                from,
+                at_term_end,
+            }),
+            Self::Cancel => SubscriptionAction::Cancel(CancelSubscription { event, from, at_term_end }),
             Self::Reactivate => SubscriptionAction::Reactivate(event),
             Self::Suspend => SubscriptionAction::Suspend(event),
             Self::Resume => SubscriptionAction::Resume(event),

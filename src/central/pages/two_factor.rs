@@ -3,7 +3,7 @@
 use super::sign_in::failure;
 use super::{App, Viewer};
 use crate::access::enrol_totp;
-use crate::api::OperateRequest;
+use crate::api::Request;
 use crate::caller::Caller;
 use axum::extract::State;
 use axum::http::StatusCode;
@@ -75,8 +75,8 @@ async fn remove(
     let removed = async {
         let user = check_password(&*app, source, &viewer.user.name, form.get("current"), WRONG).await?;
         app.use_code(source, &user, &form.get("code")).await?;
-        let request = OperateRequest::ResetTotp { name: user.name.clone() };
-        app.shared.admin(Caller::operator(&user.name), request.into()).await.map_err(failure)?;
+        let request = Request::ResetTotp { name: user.name.clone() };
+        app.shared.request(Caller::operator(&user.name), request).await.map_err(failure)?;
         with_session(&*app, &user, source, HREF).await
     };
     answer(&viewer, removed.await)

@@ -1,7 +1,7 @@
 //! The addresses that get central's events.
 
 use super::{Answer, App, Viewer, entered, unexpected};
-use crate::api::{AdminReply, ShopReply, ShopRequest};
+use crate::api::{Reply, Request};
 use crate::events::{AddWebhook, EVENT_KINDS, NewWebhook, WebhookRow, list_webhooks};
 use axum::extract::State;
 use axum::http::Uri;
@@ -66,14 +66,14 @@ async fn list(app: &App, viewer: &Viewer, shell: Shell) -> Answer {
 }
 
 /// Shows the list with the result of a request.
-async fn act(app: &App, viewer: &Viewer, request: ShopRequest, form: Form) -> Answer {
-    let shell = match app.shared.admin(viewer.caller(), request.into()).await {
-        Ok(AdminReply::Shop(ShopReply::Webhook(NewWebhook { name, secret }))) => frame(viewer).part(Some(Copies {
+async fn act(app: &App, viewer: &Viewer, request: Request, form: Form) -> Answer {
+    let shell = match app.shared.request(viewer.caller(), request).await {
+        Ok(Reply::Webhook(NewWebhook { name, secret })) => frame(viewer).part(Some(Copies {
             title: "Secret for the webhook endpoint",
             says: format!("{name} uses this secret to verify that events come from central. It is not shown again."),
             values: vec![("secret", "Signing secret", secret)],
         })),
-        Ok(AdminReply::Done(message)) => frame(viewer).lead(message),
+        Ok(Reply::Done(message)) => frame(viewer).lead(message),
         Ok(_) => return Err(unexpected()),
         Err(problem) => frame(viewer).entered(entered(form, problem)),
     };
@@ -86,11 +86,11 @@ async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>)
 
 async fn add(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, form: Form) -> Answer {
     let asked = AddWebhook { name: form.text("name"), url: form.text("url"), kinds: form.all("kinds") };
-    act(&app, &viewer, ShopRequest::AddWebhook(asked), form).await
+    act(&app, &viewer, Request::AddWebhook(asked), form).await
 }
 
 async fn test(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
-    act(&app, &viewer, ShopRequest::TestWebhook { name: query(&uri, "name") }, Form::default()).await
+    act(&app, &viewer, Request::TestWebhook { name: query(&uri, "name") }, Form::default()).await
 }
 
 async fn confirm(Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
@@ -101,5 +101,5 @@ async fn confirm(Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
 }
 
 async fn delete(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
-    act(&app, &viewer, ShopRequest::DeleteWebhook { name: query(&uri, "name") }, Form::default()).await
+    act(&app, &viewer, Request::DeleteWebhook { name: query(&uri, "name") }, Form::default()).await
 }

@@ -55,7 +55,7 @@ pub fn location(snapshot: &Snapshot) -> Result<Option<Location>> {
         return Ok(None);
     }
     let former_urls = former.iter().map(PublicHost::url).collect();
-    Ok(public_host(snapshot, &settings)?.map(|public| Location::new(public.url(), former_urls)))
+    Ok(public_host(snapshot, &settings)?.map(|public| Location { url: public.url(), former_urls }))
 }
 
 /// Records the host in the HTTP request of a server. Released servers report their URL in no other way.

@@ -1,7 +1,7 @@
 //! What all calls share: `Idempotency-Key`, entity tags, and the form of an answer.
 
 use super::{invalid, no_token};
-use crate::api::{AdminReply, AdminRequest, CustomerReply, Reply, Request, ShopReply, entity_tag};
+use crate::api::{Reply, Request, entity_tag};
 use crate::caller::{BillingToken, Caller};
 use crate::refusal::CentralError;
 use crate::shared::Shared;
@@ -112,8 +112,7 @@ impl Call {
         shared.read(move |snapshot| access.check(&caller).and_then(|()| work(snapshot, &caller))).await
     }
 
-    pub async fn reply(self, request: impl Into<Request>) -> Result<Reply, Problem> {
-        let mut request = request.into();
+    pub async fn reply(self, mut request: Request) -> Result<Reply, Problem> {
         self.check_role(&request)?;
         if !self.expected.is_empty() {
             request = request.if_match(self.expected);
@@ -125,22 +124,22 @@ impl Call {
         self.shared.request(self.caller, request).await
     }
 
-    pub async fn ask(self, request: impl Into<Request>) -> Answer {
+    pub async fn ask(self, request: Request) -> Answer {
         Ok(Json(body(&self.reply(request).await?)).into_response())
     }
 
     pub async fn answer_file(self, document: String) -> Result<(Vec<u8>, Option<String>), Problem> {
-        self.check_role(&AdminRequest::Answer { document: String::new() }.into())?;
+        self.check_role(&Request::Answer { document: String::new() })?;
         self.shared.answer_file(self.caller, document).await
     }
 
     /// Answers with one record and its tag.
-    pub async fn show(self, request: impl Into<Request>) -> Answer {
+    pub async fn show(self, request: Request) -> Answer {
         self.show_as(request, |reply| body(&reply)).await
     }
 
     /// The same with another form of the body.
-    pub async fn show_as(mut self, request: impl Into<Request>, body: fn(Reply) -> Value) -> Answer {
+    pub async fn show_as(mut self, request: Request, body: fn(Reply) -> Value) -> Answer {
         let known = std::mem::take(&mut self.known);
         let reply = self.reply(request).await?;
         let tag = entity_tag(&reply);
@@ -154,19 +153,10 @@ impl Call {
 
 pub fn body(reply: &Reply) -> Value {
     let mut body = match reply {
-        Reply::Customer(CustomerReply::Added(customer)) => json!({ "customer": customer }),
-        Reply::Customer(reply) => json!(reply),
+        Reply::Added(customer) => json!({ "customer": customer }),
         Reply::EventFeed(events) => json!({ "events": events }),
-        Reply::Invitation(_)
-        | Reply::Hosting(_)
-        | Reply::Hosted(_)
-        | Reply::Subscriptions(_)
-        | Reply::Warnings(_)
-        | Reply::Ended(_) => json!(reply),
-        Reply::Admin(AdminReply::Shop(ShopReply::Code { id, code })) => json!({ "id": id, "code": code }),
-        Reply::Admin(AdminReply::Shop(reply)) => json!(reply),
-        Reply::Admin(AdminReply::Sales(reply)) => json!(reply),
-        Reply::Admin(reply) => json!(reply),
+        Reply::Code { id, code } => json!({ "id": id, "code": code }),
+        reply => reply.ungrouped(),
     };
     add_days(&mut body);
     body

@@ -5,7 +5,7 @@ use super::list::List;
 use super::route::Kind::{IfMatch, Once, Paged, Tagged};
 use super::route::{Body, DONE, Group, delete, get, patch, post};
 use super::{Named, Wanted, invalid, read};
-use crate::api::{AdminReply, AdminRequest, CustomerKey, CustomerRequest, Reply, Request, ShopReply, ShopRequest};
+use crate::api::{CustomerKey, Reply, Request};
 use crate::customers::{list_accounts, list_customers};
 use crate::import::{Import, Reading, Report};
 use crate::servers::list_metered;
@@ -28,7 +28,7 @@ const IMPORT_QUERY: &str = "dry_run?:boolean dates?:day-first|month-first|year-f
      column?:[string] sheet? similar?:add|skip status?:[string] namesakes?:separate|merge";
 
 pub fn group() -> Group {
-    use AdminRequest as R;
+    use Request as R;
     let routes = vec![
         get("/customers", "List customers", "customers:[CustomerRow]")
             .query("after?:count external_id?")
@@ -44,7 +44,7 @@ pub fn group() -> Group {
             virtual_accounts: new.virtual_accounts,
         }),
         get("/accounts/{smart_account}", "Show a customer by name", "customer:Customer")
-            .ask(Tagged, |name| CustomerRequest::Show(CustomerKey::Name(name))),
+            .ask(Tagged, |name| Request::ShowCustomer(CustomerKey::Name(name))),
         patch("/accounts/{smart_account}", "Rename a smart account", DONE)
             .ask_with(IfMatch, |smart_account, NewName { name }| R::RenameAccount { smart_account, name }),
         delete("/accounts/{smart_account}", "Delete a smart account", DONE)
@@ -62,7 +62,7 @@ pub fn group() -> Group {
         }),
         post(MOVE, "Move a virtual account", DONE).ask_with(
             IfMatch,
-            |(smart_account, virtual_account), destination| CustomerRequest::Move {
+            |(smart_account, virtual_account), destination| Request::MoveSite {
                 smart_account,
                 virtual_account,
                 destination,
@@ -90,9 +90,9 @@ async fn customers(list: List) -> Answer {
     let WantedCustomers { after, external_id } = list.filters()?;
     let list = list.limited(LIMIT).by("after", "id");
     if let Some(external_id) = external_id {
-        return list.ask(CustomerRequest::Find { external_id }).await;
+        return list.ask(Request::FindCustomer { external_id }).await;
     }
-    let request = CustomerRequest::List { after };
+    let request = Request::ListCustomers { after };
     list.paged("customers", request, move |snapshot, caller, window| list_customers(snapshot, caller, after, window))
         .await
 }
@@ -110,9 +110,9 @@ struct NewCustomer {
 fn add_customer(NewCustomer { name, virtual_accounts, details }: NewCustomer) -> Request {
     // An idempotency key from before an upgrade is bound to the older form of the request.
     if details == CustomerDetails::default() {
-        return ShopRequest::AddCustomer { name, virtual_accounts }.into();
+        return Request::AddPlainCustomer { name, virtual_accounts };
     }
-    CustomerRequest::Add { name, virtual_accounts, details }.into()
+    Request::AddCustomer { name, virtual_accounts, details }
 }
 
 fn customer_id(path: Named<u64>) -> Result<CustomerKey, Problem> {
@@ -121,11 +121,11 @@ fn customer_id(path: Named<u64>) -> Result<CustomerKey, Problem> {
 }
 
 async fn customer(call: Call, path: Named<u64>) -> Answer {
-    call.show(CustomerRequest::Show(customer_id(path)?)).await
+    call.show(Request::ShowCustomer(customer_id(path)?)).await
 }
 
 async fn set_details(call: Call, path: Named<u64>, Sent(body): Sent) -> Answer {
-    call.ask(CustomerRequest::SetDetails(customer_id(path)?, read(&body)?)).await
+    call.ask(Request::SetDetails(customer_id(path)?, read(&body)?)).await
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -143,7 +143,7 @@ struct NewName {
 }
 
 async fn accounts(list: List) -> Answer {
-    list.paged("accounts", AdminRequest::ListAccounts, |snapshot, caller, window| {
+    list.paged("accounts", Request::ListAccounts, |snapshot, caller, window| {
         list_accounts(snapshot, caller.smart_account.as_deref(), window)
     })
     .await
@@ -158,8 +158,8 @@ async fn import(call: Call, query: Wanted<Vec<(String, String)>>, Sent(file): Se
             option => asked.reading.set(option, &value).map_err(invalid)?,
         }
     }
-    Ok(match call.reply(ShopRequest::Import(asked)).await? {
-        Reply::Admin(AdminReply::Shop(ShopReply::Import(report))) if report.is_refused() => not_imported(&report),
+    Ok(match call.reply(Request::Import(asked)).await? {
+        Reply::Import(report) if report.is_refused() => not_imported(&report),
         reply => Json(body(&reply)).into_response(),
     })
 }

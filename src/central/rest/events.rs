@@ -5,7 +5,7 @@ use super::list::List;
 use super::route::Kind::{Once, Paged, Plain};
 use super::route::{DONE, Group, delete, get, post};
 use super::{Named, Wanted, invalid};
-use crate::api::{AdminRequest, Request, ShopRequest};
+use crate::api::Request;
 use axum::extract::Query;
 use serde::Deserialize;
 
@@ -13,7 +13,7 @@ use serde::Deserialize;
 const LIMIT: usize = 1_000;
 
 pub fn group() -> Group {
-    use ShopRequest as R;
+    use Request as R;
     let routes = vec![
         get("/events", "List events", "events:[Event]").query("after?:count").handle(Paged, events),
         get("/audit", "List audit entries", "audit:[AuditEntry]").query("after?:count").handle(Plain, audit),
@@ -48,9 +48,9 @@ struct After {
 
 async fn audit(call: Call, query: Wanted<After>) -> Answer {
     let Query(After { after }) = query.map_err(invalid)?;
-    call.ask(AdminRequest::Audit { after }).await
+    call.ask(Request::Audit { after }).await
 }
 
 async fn test_webhook(call: Call, path: Named<String>) -> Answer {
-    call.without_key().ask(ShopRequest::TestWebhook { name: path.map_err(invalid)?.0 }).await
+    call.without_key().ask(Request::TestWebhook { name: path.map_err(invalid)?.0 }).await
 }

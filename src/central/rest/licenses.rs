@@ -5,7 +5,7 @@ use super::list::List;
 use super::route::Kind::{IfMatch, Once, Paged, Tagged};
 use super::route::{Body, DONE, Group, delete, get, patch, post};
 use super::{invalid, read};
-use crate::api::{AdminRequest, SalesRequest};
+use crate::api::Request;
 use crate::sales::{OldLicense, SetOldLicense};
 use crate::store::Index;
 use serde_json::Value;
@@ -13,20 +13,18 @@ use serde_json::Value;
 const EXCEPTIONS: &str = "/accounts/{smart_account}/virtual-accounts/{virtual_account}/exceptions/{tag}";
 
 pub fn group() -> Group {
-    use {AdminRequest as R, SalesRequest as Sales};
+    use Request as R;
     let routes = vec![
-        get("/catalog", "Show the catalog", "catalog:[CatalogLicense]").ask(Tagged, |()| R::Sales(Sales::Catalog)),
+        get("/catalog", "Show the catalog", "catalog:[CatalogLicense]").ask(Tagged, |()| R::Catalog),
         post("/catalog", "Set a license of the catalog", "reach:Reach")
-            .ask_with(IfMatch, |(), license| R::Sales(Sales::SetCatalog(license))),
+            .ask_with(IfMatch, |(), license| R::SetCatalog(license)),
         delete("/catalog/{tag}", "Remove a license from the catalog", DONE)
-            .ask(IfMatch, |tag| R::Sales(Sales::RemoveFromCatalog { tag })),
+            .ask(IfMatch, |tag| R::RemoveFromCatalog { tag }),
         post("/entitlements", "Set a license", DONE).ask_with(IfMatch, |(), license| R::SetLicense(license)),
         patch("/entitlements", "Change a policy", DONE).ask_with(IfMatch, |(), policy| R::SetPolicy(policy)),
         delete(EXCEPTIONS, "End the exceptions of a license", DONE).ask(
             IfMatch,
-            |(smart_account, virtual_account, tag)| {
-                R::Sales(Sales::FollowCatalog { smart_account, virtual_account, tag })
-            },
+            |(smart_account, virtual_account, tag)| R::FollowCatalog { smart_account, virtual_account, tag },
         ),
         get("/old-licenses", "List old licenses", "old-licenses:[OldLicense]").handle(Paged, old_licenses),
         post("/old-licenses", "Set an old license", DONE)
@@ -37,7 +35,7 @@ pub fn group() -> Group {
 }
 
 async fn old_licenses(list: List) -> Answer {
-    list.paged("old-licenses", AdminRequest::OldLicenses, |snapshot, _, window| {
+    list.paged("old-licenses", Request::OldLicenses, |snapshot, _, window| {
         Ok(snapshot.page::<OldLicense>(Index::OldLicenses, &[], window)?)
     })
     .await
@@ -50,5 +48,5 @@ async fn set_old_license(call: Call, Sent(body): Sent) -> Answer {
     if last_day.is_some_and(|day| asked.term_end.replace(day.end()).is_some()) {
         return Err(invalid("give last_day or term_end, not both"));
     }
-    call.ask(AdminRequest::SetOldLicense(asked)).await
+    call.ask(Request::SetOldLicense(asked)).await
 }

@@ -96,7 +96,7 @@ impl List {
     }
 
     /// Searches the reply to `request`, and cuts out the page.
-    pub async fn ask(self, request: impl Into<Request>) -> Answer {
+    pub async fn ask(self, request: Request) -> Answer {
         let mut body = body(&self.call.clone().reply(request).await?);
         let Some((name, Value::Array(rows))) = body.as_object_mut().and_then(|members| members.iter_mut().next())
         else {
@@ -112,15 +112,14 @@ impl List {
     pub async fn paged<T: Serialize + Send + 'static>(
         self,
         name: &str,
-        request: impl Into<Request>,
+        request: Request,
         list: impl FnOnce(&Snapshot, &Caller, Window) -> Result<Page<T>, CentralError> + Send + 'static,
     ) -> Answer {
         if self.page.search.is_some() {
             return self.ask(request).await;
         }
         let window = self.window();
-        let page =
-            self.call.clone().read(request.into(), move |snapshot, caller| list(snapshot, caller, window)).await?;
+        let page = self.call.clone().read(request, move |snapshot, caller| list(snapshot, caller, window)).await?;
         let mut page = page.map(|row| serde_json::json!(row));
         page.rows.iter_mut().for_each(add_days);
         Ok(self.respond(name, page))

@@ -6,7 +6,7 @@ use super::route::Kind::{IfMatch, Paged, Plain, Tagged};
 use super::route::Presence::{Optional, Required};
 use super::route::{Body, Description, Group, Presence, Route, get, post, put};
 use super::{Named, Wanted, invalid, read};
-use crate::api::{AdminReply, AdminRequest, InvitationRequest, Reply, Request, SalesRequest};
+use crate::api::{Reply, Request};
 use crate::customers::RENEWAL_DAYS;
 use axum::Json;
 use axum::extract::Query;
@@ -36,7 +36,7 @@ pub fn group() -> Group {
             .query("smart_account? virtual_account? license?")
             .handle(Paged, changes),
         post("/orders", "Add an order", NEW_ORDER).book(Required, |(), sale| A::Add(sale)),
-        get("/orders/{order}", "Show an order", ORDER).ask(Tagged, |order| AdminRequest::ShowOrder { order }),
+        get("/orders/{order}", "Show an order", ORDER).ask(Tagged, |order| Request::ShowOrder { order }),
         post("/orders/{order}/renew", "Renew an order", ORDER).book(Required, A::Renew),
         post("/orders/{order}/change", "Change an order", ORDER).query(ENDING).book(Required, A::Change),
         post("/orders/{order}/cancel", "Cancel an order", ORDER).query(ENDING).book(Optional, A::Cancel),
@@ -113,12 +113,11 @@ async fn book(call: Call, options: Options, action: OrderAction, shape: fn(Reply
     let Query(options) = options.map_err(invalid)?;
     // A dry run leaves the key free for the order itself.
     let call = if options.dry_run { call.without_key() } else { call };
-    let mut booking = Booking::from(action);
-    booking.options = options;
+    let booking = Booking { action, options };
     let (may_invite, follow_up) = (booking.may_invite(), call.follow_up());
-    let reply = call.reply(booking).await?;
+    let reply = call.reply(Request::Book(booking)).await?;
     let of_sale = match &reply {
-        Reply::Admin(AdminReply::Order(sale)) if may_invite => InvitationRequest::of_sale(&sale.order),
+        Reply::Order(sale) if may_invite => Request::invitation_of_sale(&sale.order),
         _ => None,
     };
     let mut body = shape(reply);
@@ -141,7 +140,7 @@ fn read_term<T: DeserializeOwned>(body: &[u8]) -> Result<T, Problem> {
 
 fn as_subscription(reply: Reply) -> Value {
     match reply {
-        Reply::Admin(AdminReply::Order(first)) => json!({ "subscription": Subscription::from(*first) }),
+        Reply::Order(first) => json!({ "subscription": Subscription::from(*first) }),
         reply => body(&reply),
     }
 }
@@ -177,12 +176,12 @@ struct WantedOrders {
 async fn changes(mut list: List) -> Answer {
     let WantedOrders { smart_account, virtual_account, license: tag } = list.filters()?;
     let limit = list.needs(LIMIT);
-    list.ask(AdminRequest::Orders { smart_account, virtual_account, tag, limit }).await
+    list.ask(Request::Orders { smart_account, virtual_account, tag, limit }).await
 }
 
 async fn order_book(mut list: List) -> Answer {
     let wanted = FindOrders { limit: Some(list.needs(LIMIT)), ..list.filters()? };
-    list.by("before", "id").ask(AdminRequest::OrderBook(wanted)).await
+    list.by("before", "id").ask(Request::OrderBook(wanted)).await
 }
 
 #[derive(Deserialize)]
@@ -193,5 +192,5 @@ struct WantedRenewals {
 
 async fn renewals(call: Call, query: Wanted<WantedRenewals>) -> Answer {
     let days = query.map_err(invalid)?.days.unwrap_or(RENEWAL_DAYS);
-    call.ask(AdminRequest::Sales(SalesRequest::Renewals { days })).await
+    call.ask(Request::Renewals { days }).await
 }

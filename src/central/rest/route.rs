@@ -110,10 +110,9 @@ impl Description {
     }
 
     /// Makes the request from the parameters of the path: `()`, one value, or a tuple.
-    pub fn ask<P, R>(self, kind: Kind, request: fn(P) -> R) -> Route
+    pub fn ask<P>(self, kind: Kind, request: fn(P) -> Request) -> Route
     where
         P: DeserializeOwned + Send + 'static,
-        R: Into<Request> + Send + 'static,
     {
         self.handle(kind, async move |call: Call, path: Named<P>| -> Answer {
             let request = request(path.map_err(invalid)?.0);
@@ -122,11 +121,10 @@ impl Description {
     }
 
     /// As [`Self::ask`], with a JSON body. Its type gives the schema.
-    pub fn ask_with<P, B, R>(self, kind: Kind, request: fn(P, B) -> R) -> Route
+    pub fn ask_with<P, B>(self, kind: Kind, request: fn(P, B) -> Request) -> Route
     where
         P: DeserializeOwned + Send + 'static,
         B: DeserializeOwned + JsonSchema + 'static,
-        R: Into<Request> + Send + 'static,
     {
         self.body(Body::json::<B>()).handle(kind, async move |call: Call, path: Named<P>, Sent(body): Sent| -> Answer {
             let request = request(path.map_err(invalid)?.0, read(&body)?);

@@ -47,6 +47,7 @@ pub fn all(mut bodies: SchemaGenerator) -> Value {
     for name in ["Term", "SetOldLicense"] {
         all[name]["properties"]["last_day"] = nullable(&schema("day"));
     }
+    // A customer that is added without details has none in the response, so they are optional.
     for name in ["Customer", "CustomerRow", "Event"] {
         for field in ["external_id", "contact"] {
             all[name]["properties"][field] = all["CustomerDetails"]["properties"][field].clone();

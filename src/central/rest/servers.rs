@@ -5,7 +5,7 @@ use super::list::List;
 use super::route::Kind::{IfMatch, Once, Paged, Plain};
 use super::route::{Body, DONE, Group, delete, get, patch, post};
 use super::{Named, Wanted, invalid};
-use crate::api::{AdminRequest, InvitationRequest, ShopRequest};
+use crate::api::Request;
 use crate::servers::{list_registrations, list_servers};
 use axum::extract::{Path, Query};
 use axum::http::header;
@@ -17,17 +17,13 @@ use serde::Deserialize;
 const OFFLINE: &str = "/accounts/{smart_account}/virtual-accounts/{virtual_account}/offline";
 
 pub fn group() -> Group {
-    use AdminRequest as R;
+    use Request as R;
     let routes = vec![
         post("/invitations", "Create an invitation", "invitation:Invited")
-            .ask_with(Once, |(), new| InvitationRequest::Create(new)),
+            .ask_with(Once, |(), new| Request::Invite(new)),
         get("/registrations", "List registrations", "registrations:[Registration]").handle(Paged, registrations),
         post("/registrations", "Create a registration code", "id code").ask_with(Once, |(), new: NewRegistration| {
-            ShopRequest::AddCode {
-                smart_account: new.smart_account,
-                virtual_account: new.virtual_account,
-                days: new.days,
-            }
+            Request::AddCode { smart_account: new.smart_account, virtual_account: new.virtual_account, days: new.days }
         }),
         delete("/registrations/{id}", "Revoke a registration", DONE).ask(Once, |id| R::RevokeRegistration { id }),
         post("/registrations/{id}/approve", "Approve a registration", DONE)
@@ -54,7 +50,7 @@ struct NewRegistration {
 }
 
 async fn registrations(list: List) -> Answer {
-    list.paged("registrations", AdminRequest::ListRegistrations, |snapshot, _, window| {
+    list.paged("registrations", Request::ListRegistrations, |snapshot, _, window| {
         list_registrations(snapshot, None, window)
     })
     .await
@@ -69,7 +65,7 @@ struct WantedServers {
 
 async fn servers(list: List) -> Answer {
     let WantedServers { closed } = list.filters()?;
-    list.paged("servers", AdminRequest::ListServers { closed }, move |snapshot, caller, window| {
+    list.paged("servers", Request::ListServers { closed }, move |snapshot, caller, window| {
         list_servers(snapshot, caller, closed, window)
     })
     .await
@@ -83,7 +79,7 @@ struct WantedCopy {
 
 async fn readopt(call: Call, path: Named<String>, query: Wanted<WantedCopy>) -> Answer {
     let (Path(server), Query(WantedCopy { copy })) = (path.map_err(invalid)?, query.map_err(invalid)?);
-    call.ask(AdminRequest::Readopt { server, copy }).await
+    call.ask(Request::Readopt { server, copy }).await
 }
 
 /// The body is the content of the request file, and the answer is the content of the response file.

@@ -6,7 +6,7 @@ use super::{StoredBook, book_of, book_with, find_order, find_subscription, load_
 use crate::refusal::{Result, refused};
 use crate::store::{Change, FormerName, SmartAccount, Snapshot, VirtualAccount};
 use documents::RefusalReason;
-use orders::{Booked, Booking, Context, OrderAction, OrderReply, Sale, fingerprint};
+use orders::{AddOrder, Booked, Booking, Context, OrderAction, OrderReply, fingerprint};
 
 pub fn apply_order(snapshot: &Snapshot, mut booking: Booking, change: &mut Change) -> Result<Box<OrderReply>> {
     let change = if booking.options.dry_run { &mut change.clone() } else { change };
@@ -88,7 +88,7 @@ fn identify(snapshot: &Snapshot, action: &mut OrderAction) -> Result<OrderAction
         _ => {}
     }
     let mut identity = action.clone();
-    if let A::Add(Sale { smart_account, virtual_account, virtual_account_id: Some(_), .. }) = &mut identity {
+    if let A::Add(AddOrder { smart_account, virtual_account, virtual_account_id: Some(_), .. }) = &mut identity {
         // The names may change between two attempts.
         smart_account.clear();
         virtual_account.clear();
@@ -123,7 +123,7 @@ pub fn preview_order(snapshot: &Snapshot, booking: Booking) -> Result<Box<OrderR
     apply_order(snapshot, booking, &mut Change::new(snapshot.meta()?, snapshot.now, ""))
 }
 
-pub fn buyer_of(snapshot: &Snapshot, sale: &Sale) -> Result<VirtualAccount> {
+pub fn buyer_of(snapshot: &Snapshot, sale: &AddOrder) -> Result<VirtualAccount> {
     let Some(id) = sale.virtual_account_id else {
         refuse_former_name(snapshot, &sale.smart_account)?;
         refuse_moved_site(snapshot, sale)?;
@@ -147,7 +147,7 @@ pub(super) fn refuse_former_name(snapshot: &Snapshot, name: &str) -> Result<()> 
     Ok(())
 }
 
-fn refuse_moved_site(snapshot: &Snapshot, sale: &Sale) -> Result<()> {
+fn refuse_moved_site(snapshot: &Snapshot, sale: &AddOrder) -> Result<()> {
     let Some(site) = snapshot.moved_site(&sale.smart_account, &sale.virtual_account)? else { return Ok(()) };
     let message = format!(
         "{}/{} has moved to {}/{}; order with the new names",

@@ -10,8 +10,16 @@ use license::Millis;
 
 /// The signed attestation for a response.
 pub fn attest(snapshot: &Snapshot, server: &str, (id, registered): (u64, Millis), owner: &Owner) -> Result<String> {
-    let external_id = snapshot.smart_account(&owner.smart_account)?.details.external_id;
-    let attestation = Attestation::new(server, id, registered, owner, external_id);
+    let attestation = Attestation {
+        version: documents::VERSION,
+        server: server.to_owned(),
+        account_id: id,
+        registered,
+        virtual_account_id: owner.virtual_account_id,
+        smart_account: owner.smart_account.clone(),
+        virtual_account: owner.virtual_account.clone(),
+        external_id: snapshot.smart_account(&owner.smart_account)?.details.external_id,
+    };
     let signed = sign::<Attestation>(snapshot, &documents::text(&attestation))?;
     Ok(String::from_utf8_lossy(&signed).into_owned())
 }

@@ -18,7 +18,6 @@ pub const INVITATION_DAYS: u64 = 180;
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct NewInvitation {
     #[serde(flatten)]
     pub site: Site,
@@ -28,7 +27,6 @@ pub struct NewInvitation {
 
 /// An invitation for one server.
 #[derive(Clone, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub struct Invited {
     /// The secret string for `licraft connect`.
     pub invitation: String,
@@ -39,9 +37,6 @@ pub struct Invited {
     pub expires: Millis,
     /// Says so if the virtual account already has a server.
     pub warning: Option<String>,
-    /// The same invitation with the whole vendor root, for a server with release 0.6.0.
-    #[serde(default)]
-    pub long_invitation: String,
 }
 
 impl std::fmt::Debug for Invited {
@@ -53,10 +48,8 @@ impl std::fmt::Debug for Invited {
 impl Invited {
     fn new(snapshot: &Snapshot, code: RegistrationCode, registration: &Registration) -> Result<Self> {
         let Registration { id, smart_account, virtual_account, ends, .. } = registration.clone();
-        let invitation = Invitation::new(vendor_string(snapshot)?, code, &smart_account, &virtual_account);
-        let long_invitation = invitation.to_string();
-        let invitation = invitation.short().to_string();
-        Ok(Self { invitation, id, smart_account, virtual_account, expires: ends, warning: None, long_invitation })
+        let invitation = Invitation::new(vendor_string(snapshot)?, code, &smart_account, &virtual_account).to_string();
+        Ok(Self { invitation, id, smart_account, virtual_account, expires: ends, warning: None })
     }
 
     /// What it allows, as a sentence.

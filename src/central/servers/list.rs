@@ -31,6 +31,9 @@ pub struct ServerRow {
     pub closed: Option<Millis>,
     /// How long it may go without a synchronization, if the vendor has chosen a longer period.
     pub offline_days: Option<u64>,
+    /// Central refuses it until an operator resumes the servers after a restore. Only the web UI tells operators.
+    #[serde(skip)]
+    pub awaits_resume: bool,
 }
 
 impl ServerRow {
@@ -40,6 +43,8 @@ impl ServerRow {
             None => details,
             Some(_) => "Central has refused a copy of this server. Ask the vendor.".to_owned(),
         };
+        let contested = server.contested(now).map(told);
+        let shows_copies = contested.is_some() && caller.smart_account.is_none();
         Self {
             server: server.uid.clone(),
             status: server.status(now).name().into(),
@@ -51,9 +56,10 @@ impl ServerRow {
             instances: 0,
             synchronized: None,
             last_contact: server.last_contact,
-            contested: server.contested(now).map(told),
+            contested,
             closed: None,
             offline_days: server.offline_period(),
+            awaits_resume: shows_copies && server.refused.iter().any(|twin| twin.is_ahead),
         }
     }
 
@@ -113,22 +119,6 @@ impl ServerRow {
     /// Whether central refuses the server, or will do so if it stays silent.
     pub(crate) fn needs_attention(&self, now: Millis) -> bool {
         matches!(self.current_status(), ServerStatus::Silent | ServerStatus::Contested) || self.is_overdue(now)
-    }
-}
-
-/// A row of the web UI. [`ServerRow`] is released, and cannot get more fields.
-#[derive(Clone)]
-pub struct ListedServer {
-    pub row: ServerRow,
-    /// Central refuses it until an operator resumes the servers after a restore. Only operators are told.
-    pub awaits_resume: bool,
-}
-
-impl ListedServer {
-    pub fn new(snapshot: &Snapshot, caller: &Caller, row: ServerRow) -> Result<Self> {
-        let shows_copies = row.contested.is_some() && caller.smart_account.is_none();
-        let awaits_resume = shows_copies && snapshot.server(&row.server)?.refused.iter().any(|twin| twin.is_ahead);
-        Ok(Self { row, awaits_resume })
     }
 }
 

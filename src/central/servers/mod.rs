@@ -32,7 +32,7 @@ pub use codes::{
 pub use delivery::{Delivery, deliver};
 pub use freed::{FreedEarly, note_freed_early};
 pub use invitations::{INVITATION_DAYS, Invited, NewInvitation, invitation_of_sale, invite, invite_first_buyer};
-pub use list::{ListedServer, ServerRow, list_servers, server_of, server_rows};
+pub use list::{ServerRow, list_servers, server_of, server_rows};
 pub use manage::{readopt_server, release_account, revoke_server, unbind};
 pub use meters::{MeterSum, count_records, fold_sums, forget_usage_records, latest_metered, list_metered};
 pub use offline::{OFFLINE_DAYS, OfflineTerms, outdated_warning, set_offline_terms};
@@ -43,4 +43,4 @@ pub use restore::{begin_copy, hold_warning, is_held, require_resumed, resume_ser
 pub use site::Site;
 pub use synchronize::{sign, stored, synchronize, take_sync};
 pub use tls_issuer::{Sender, create_issuer, find_issuer, keep_issuer_seed, release_issuer};
-pub use unmet::{ReportedShortfall, Shortfalls, Unmet, load_shortfalls, note_shortfalls, shortfalls_key, with_advice};
+pub use unmet::{ReportedShortfall, Unmet, load_shortfalls, note_shortfalls, shortfalls_key};

@@ -15,7 +15,6 @@ pub const OFFLINE_DAYS: std::ops::RangeInclusive<u64> = ServerRecord::SILENCE / 
 /// What a virtual account may do without central. Omitted fields keep their values.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct OfflineTerms {
     /// How long its server may go without a synchronization. Proofs last correspondingly longer. Until it is set,
     /// a response file lasts for the paid term and its grace period.

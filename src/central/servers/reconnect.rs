@@ -16,8 +16,8 @@ use crate::store::{
     AccountRecord, Binding, Change, Line, RegisteredBy, Registration, ServerRecord, Snapshot, VirtualAccount, key,
 };
 use documents::{
-    AccountClaim, Attestation, Credentials, Der, Digest, DocumentError, FullSyncRequest, Reconnection, Recovery,
-    RefusalReason, SyncRequest, Unverified, Verified,
+    AccountClaim, Attestation, Credentials, Der, Digest, DocumentError, Reconnection, RefusalReason, SignedRequest,
+    SyncRequest, Unverified, Verified,
 };
 use license::Millis;
 use pki::ca;
@@ -59,10 +59,9 @@ enum Right {
 }
 
 impl Right {
-    fn of(snapshot: &Snapshot, document: &Unverified) -> Result<Option<Self>> {
-        let Recovery { reconnection, credentials, .. } = Recovery::of(document)?;
+    fn of(snapshot: &Snapshot, request: &SignedRequest) -> Result<Option<Self>> {
         let was_restored = snapshot.meta()?.lost.is_some();
-        Ok(match (reconnection, credentials) {
+        Ok(match (request.reconnection.clone(), request.credentials.clone()) {
             // The restore may have lost the code, too.
             (Some(with_code), _) if snapshot.bytes(&Registration::key(&with_code.proof.code))?.is_some() => {
                 Some(Self::Code(with_code))
@@ -76,10 +75,9 @@ impl Right {
 /// `refusal` says why central does not recognize the account. It stands unless the request has a right to reconnect.
 pub fn reconnect(service: &Service, document: &Unverified, refusal: CentralError, caller: &Caller) -> Result<Vec<u8>> {
     let snapshot = &service.snapshot()?;
-    let Some(right) = Right::of(snapshot, document)? else { return Err(refusal) };
-    let FullSyncRequest { request: body, shortfalls, advice, .. } = document.claims()?;
     let signed = document.signed_request()?;
-    let request = Verified { body, digest: signed.digest() };
+    let Some(right) = Right::of(snapshot, &signed)? else { return Err(refusal) };
+    let request = Verified { body: document.claims::<SyncRequest>()?, digest: signed.digest() };
     let body = &request.body;
     check_name("server", &body.server)?;
     check_name("account", &body.account)?;
@@ -115,7 +113,7 @@ pub fn reconnect(service: &Service, document: &Unverified, refusal: CentralError
     end_reconnection_wait(&account, &mut change);
     inherit(snapshot, &mut account, body, &mut change)?;
 
-    let sender = Sender::new(document, signed.by, caller)?;
+    let sender = Sender::new(&signed, caller)?;
     let binding = Binding { server: body.server.clone(), account: body.account.clone() };
     bind(snapshot, (&account.smart_account, &account.virtual_account), binding, &mut change)?;
     let known = snapshot.get::<ServerRecord>(&ServerRecord::key(&body.server))?;
@@ -132,8 +130,7 @@ pub fn reconnect(service: &Service, document: &Unverified, refusal: CentralError
     if caller.is_person() {
         change.audit("answer", &format!("reconnection of account {} of server {}", body.account, body.server));
     }
-    let shortfalls = super::with_advice(shortfalls, advice);
-    let response = take_sync(snapshot, &request, &sender, shortfalls, server, account, &mut change)?;
+    let response = take_sync(snapshot, &request, &sender, server, account, &mut change)?;
     service.finish(change)?;
     Ok(response)
 }

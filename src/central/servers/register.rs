@@ -13,7 +13,7 @@ use crate::store::{
 };
 use documents::{
     Der, Digest, DocumentError, Life, Owner, RefusalReason, RegistrationRequest, RegistrationResponse, Unverified,
-    Verified, WithOwner,
+    Verified,
 };
 use license::Millis;
 use pki::ca;
@@ -49,7 +49,7 @@ pub fn register(service: &Service, document: &Unverified, caller: &Caller) -> Re
         digest: request.digest,
     };
     let body = &request.body;
-    let sender = Sender::new(document, signed.by, caller)?;
+    let sender = Sender::new(&signed, caller)?;
     let by = &sender.by;
     let mut server = snapshot.get::<ServerRecord>(&ServerRecord::key(&body.server))?;
     server.iter().try_for_each(|server| check_key(server, by))?;
@@ -108,6 +108,13 @@ fn certify_registration(
     let book = book_of(snapshot, virtual_account)?;
     let Delivery { licenses: entitlements, term_ends, proofs, file_days } =
         deliver(snapshot, &book, &chain[0], sender, now)?;
+    let owner = Owner {
+        smart_account_id: smart_account,
+        smart_account: body.smart_account.clone(),
+        virtual_account_id: book.account.id,
+        virtual_account: body.virtual_account.clone(),
+        offline_days: book.account.offline_days.or(file_days),
+    };
     let response = RegistrationResponse {
         version: documents::version_for(&entitlements),
         request: request.digest,
@@ -121,16 +128,11 @@ fn certify_registration(
         delegate,
         time: now.0,
         proofs,
+        attestation: Some(attest(snapshot, &body.server, (id, now), &owner)?),
+        owner: Some(owner),
+        term_ends,
+        root: Some(Der(snapshot.signing_keys().root().to_vec())),
     };
-    let owner = Owner::new(
-        (smart_account, body.smart_account.clone()),
-        (book.account.id, body.virtual_account.clone()),
-        book.account.offline_days.or(file_days),
-    );
-    let attestation = attest(snapshot, &body.server, (id, now), &owner)?;
-    let mut response = WithOwner::new(response, Some(owner), term_ends);
-    response.attestation = Some(attestation);
-    response.root = Some(Der(snapshot.signing_keys().root().to_vec()));
     let response = documents::text(&response);
     let signed = sign::<RegistrationResponse>(snapshot, &response)?;
     let record = new_account(request, id, &chain, &response, now);

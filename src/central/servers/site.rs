@@ -10,7 +10,6 @@ use serde::{Deserialize, Serialize};
 /// A virtual account of a customer, named as in a subscription.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Site {
     /// The customer's external ID or name.
     pub customer: Option<String>,

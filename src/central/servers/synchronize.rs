@@ -2,9 +2,9 @@
 //! response is lost, the repeated request receives the same bytes.
 
 use super::{
-    Delivery, Sender, Shortfalls, account_closed, account_unknown, admit_keys, admit_life, admit_sequence, attest,
-    check_sync, count_records, deliver, issue_server_certificate, note_freed_early, note_shortfalls, reconnect,
-    refuse_dropped, signer, take_keys, unbind,
+    Delivery, Sender, account_closed, account_unknown, admit_keys, admit_life, admit_sequence, attest, check_sync,
+    count_records, deliver, issue_server_certificate, note_freed_early, note_shortfalls, reconnect, refuse_dropped,
+    signer, take_keys, unbind,
 };
 use crate::caller::Caller;
 use crate::public_url::location;
@@ -12,12 +12,12 @@ use crate::refusal::Result;
 use crate::sales::{convert_old_licenses, load_book};
 use crate::service::Service;
 use crate::store::{AccountRecord, Change, Line, ServerRecord, Snapshot, StoreError};
-use documents::{Body, Digest, FullSyncRequest, Owner, SyncRequest, SyncResponse, Unverified, Verified, WithOwner};
+use documents::{Body, Digest, Owner, SyncRequest, SyncResponse, Unverified, Verified};
 use pki::jws::Header;
 
 pub fn synchronize(service: &Service, document: &Unverified, caller: &Caller) -> Result<Vec<u8>> {
     let snapshot = &service.snapshot()?;
-    let FullSyncRequest { request: claims, shortfalls, advice, .. } = document.claims()?;
+    let claims: SyncRequest = document.claims()?;
     let known = snapshot.account(&claims.server, &claims.account)?.ok_or_else(account_unknown);
     let recognized = known.and_then(|account| Ok((signer(&account, document, &claims)?, account)));
     // A code counts only for an account that central does not recognize, so it overrides no rule against copies.
@@ -26,11 +26,11 @@ pub fn synchronize(service: &Service, document: &Unverified, caller: &Caller) ->
         Err(refusal) => return reconnect(service, document, refusal, caller),
     };
     let signed = document.signed_request()?;
-    let (request, by) = (Verified { body: claims, digest: signed.digest() }, signed.by);
+    let request = Verified { body: claims, digest: signed.digest() };
     caller.require(&account.smart_account)?;
     let key = ServerRecord::key(&request.body.server);
     let mut server = snapshot.get::<ServerRecord>(&key)?.ok_or_else(account_unknown)?;
-    admit_keys(service, &server, &mut account, &request, (&by, signer))?;
+    admit_keys(service, &server, &mut account, &request, (&signed.by, signer))?;
     refuse_dropped(service, Some(&server))?;
     check_sync(&request.body)?;
     if request.body.seq == account.line.seq && request.digest == account.line.request {
@@ -41,16 +41,15 @@ pub fn synchronize(service: &Service, document: &Unverified, caller: &Caller) ->
     }
     admit_life(service, &mut server, request.body.life, &request.body.account, request.digest)?;
     admit_sequence(service, &server, &account, &request)?;
-    server.key = Some(by.key.clone());
-    let sender = Sender::new(document, by, caller)?;
+    server.key = Some(signed.by.key.clone());
+    let sender = Sender::new(&signed, caller)?;
 
     let mut change = service.begin(&caller.actor)?;
     if caller.is_person() {
         let (seq, name) = (request.body.seq, &account.name);
         change.audit("answer", &format!("synchronization {seq} of account {name} of server {}", server.uid));
     }
-    let shortfalls = super::with_advice(shortfalls, advice);
-    let signed = take_sync(snapshot, &request, &sender, shortfalls, server, account, &mut change)?;
+    let signed = take_sync(snapshot, &request, &sender, server, account, &mut change)?;
     service.finish(change)?;
     Ok(signed)
 }
@@ -60,7 +59,6 @@ pub fn take_sync(
     snapshot: &Snapshot,
     request: &Verified<SyncRequest>,
     sender: &Sender,
-    shortfalls: Shortfalls,
     mut server: ServerRecord,
     mut account: AccountRecord,
     change: &mut Change,
@@ -77,17 +75,24 @@ pub fn take_sync(
         let mut book = load_book(snapshot, &account.smart_account, &account.virtual_account)?;
         let customer = snapshot.smart_account(&account.smart_account)?;
         note_freed_early(snapshot, &account, &book, &body.freed_early, change)?;
-        note_shortfalls(snapshot, &book, shortfalls, change)?;
+        note_shortfalls(snapshot, &book, body, change)?;
         conversions = convert_old_licenses(snapshot, &mut book, &body.conversions, change)?;
         if !body.closing {
             delivered = deliver(snapshot, &book, &account.ca_cert.0, sender, now)?;
         }
-        let offline_days = book.account.offline_days.or(delivered.file_days);
-        owner = Some(Owner::new((customer.id, customer.name), (book.account.id, book.account.name), offline_days));
+        owner = Some(Owner {
+            smart_account_id: customer.id,
+            smart_account: customer.name,
+            virtual_account_id: book.account.id,
+            virtual_account: book.account.name,
+            offline_days: book.account.offline_days.or(delivered.file_days),
+        });
     }
     let Delivery { licenses: entitlements, proofs, file_days, term_ends } = delivered;
     server.answered(&account.name, file_days, now);
     change.batch.put(&ServerRecord::key(&server.uid), &server);
+    let attested =
+        owner.as_ref().map(|owner| attest(snapshot, &account.server, (account.id, account.registered), owner));
     let response = SyncResponse {
         version: documents::version_for(&entitlements),
         request: request.digest,
@@ -101,13 +106,12 @@ pub fn take_sync(
         receipts: license::Receipts { conversions, totals },
         proofs,
         time: now.0,
+        owner,
+        term_ends,
+        lost_after: lost_after(&account.line, body),
+        attestation: attested.transpose()?,
+        location: location(snapshot)?,
     };
-    let attested =
-        owner.as_ref().map(|owner| attest(snapshot, &account.server, (account.id, account.registered), owner));
-    let mut response = WithOwner::new(response, owner, term_ends);
-    response.attestation = attested.transpose()?;
-    response.location = location(snapshot)?;
-    response.lost_after = lost_after(&account.line, body);
     let response = documents::text(&response);
     let signed = sign::<SyncResponse>(snapshot, &response)?;
     change.batch.put_bytes(&AccountRecord::sync_blob(&account.server, &account.name), signed.clone());

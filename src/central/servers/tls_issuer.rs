@@ -7,7 +7,7 @@ use crate::caller::Caller;
 use crate::keys::tls_issuer;
 use crate::refusal::{Result, refused};
 use crate::store::{Change, ServerRecord, Snapshot, TlsIssuer, key};
-use documents::{Der, Digest, DocumentError, Recovery, RefusalReason, ServerSignature, Unverified};
+use documents::{Der, Digest, DocumentError, RefusalReason, ServerSignature, SignedRequest};
 use license::{MAX_BLOB, MAX_SERVER_KEYS_BEFORE};
 use pki::ca::{self, Authority};
 use pki::hmac_sha256;
@@ -27,12 +27,12 @@ pub struct Sender {
 }
 
 impl Sender {
-    pub fn new(document: &Unverified, by: ServerSignature, caller: &Caller) -> Result<Self> {
-        let trusted = Recovery::of(document)?.tls_issuer;
+    pub fn new(request: &SignedRequest, caller: &Caller) -> Result<Self> {
+        let trusted = request.tls_issuer.clone();
         if trusted.as_ref().is_some_and(|der| der.0.len() > MAX_BLOB || ca::certificate_key(&der.0).is_err()) {
             return Err(refused(RefusalReason::Invalid, "the TLS issuer in the request is not a certificate"));
         }
-        Ok(Self { by, by_file: caller.is_person(), trusted })
+        Ok(Self { by: request.by.clone(), by_file: caller.is_person(), trusted })
     }
 }
 

@@ -3,6 +3,7 @@
 use crate::refusal::Result;
 use crate::sales::StoredBook;
 use crate::store::{Change, Snapshot, key};
+use documents::SyncRequest;
 use license::{MAX_MESSAGE, Shortfall, VendorAdvice};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -20,19 +21,8 @@ pub struct ReportedShortfall {
     pub advice: Option<VendorAdvice>,
 }
 
-/// Joins the two parts of a request.
-pub fn with_advice(shortfalls: BTreeMap<String, Shortfall>, mut advice: BTreeMap<String, VendorAdvice>) -> Shortfalls {
-    // The customer controls this text, and terminals print it.
-    advice.retain(|_, advice| advice.reason.len() <= MAX_MESSAGE && !advice.reason.contains(char::is_control));
-    shortfalls
-        .into_iter()
-        .map(|(tag, figures)| (tag.clone(), ReportedShortfall { figures, advice: advice.remove(&tag) }))
-        .collect()
-}
-
 /// A license that products of a customer were denied, or had to wait for.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub struct Unmet {
     pub smart_account: String,
     pub virtual_account: String,
@@ -61,11 +51,18 @@ pub fn shortfalls_key(virtual_account: u64) -> String {
 pub fn note_shortfalls(
     snapshot: &Snapshot,
     book: &StoredBook,
-    mut reported: Shortfalls,
+    request: &SyncRequest,
     change: &mut Change,
 ) -> Result<()> {
+    // The customer controls this text, and terminals print it.
+    let is_printable =
+        |advice: &&VendorAdvice| advice.reason.len() <= MAX_MESSAGE && !advice.reason.contains(char::is_control);
+    let mut reported = Shortfalls::new();
     // Only the vendor's tags count, so a server cannot fill the disk.
-    reported.retain(|tag, _| book.held.contains_key(tag));
+    for (tag, &figures) in request.shortfalls.iter().filter(|(tag, _)| book.held.contains_key(*tag)) {
+        let advice = request.advice.get(tag).filter(is_printable).cloned();
+        reported.insert(tag.clone(), ReportedShortfall { figures, advice });
+    }
     if reported != load_shortfalls(snapshot, book)? {
         change.batch.put(&shortfalls_key(book.account.id), &reported);
     }

@@ -2,7 +2,7 @@
 
 use super::{
     AccountRecord, Audit, Batch, Binding, CentralEvent, CustomerDetails, HostingCluster, Meta, PendingDelivery, Reader,
-    SmartAccount, Snapshot, VirtualAccount, WithDetails,
+    SmartAccount, Snapshot, VirtualAccount,
 };
 use crate::refusal::{Result, check_account_name, check_distinct, refused};
 use documents::{Digest, RefusalReason};
@@ -42,16 +42,15 @@ impl Change {
     /// All writes. Each event gets the ids of the accounts that it names, and the details of its customer.
     pub fn into_batch(mut self, before: &Reader) -> Result<Batch> {
         for mut event in std::mem::take(&mut self.events) {
-            let mut details = CustomerDetails::default();
             if let Some(smart) = event.smart_account.as_ref().filter(|_| event.smart_account_id.is_none()) {
                 if let Some(customer) = self.latest::<SmartAccount>(before, &SmartAccount::key(smart))? {
                     event.smart_account_id = Some(customer.id);
-                    details = customer.details;
+                    event.details = customer.details;
                 }
                 let key = VirtualAccount::key(smart, event.virtual_account.as_deref().unwrap_or_default());
                 event.virtual_account_id = self.latest::<VirtualAccount>(before, &key)?.map(|found| found.id);
             }
-            self.batch.put(&CentralEvent::key(event.seq), &WithDetails { record: event, details });
+            self.batch.put(&CentralEvent::key(event.seq), &event);
         }
         self.queue_deliveries(before)?;
         self.batch.put(Meta::KEY, &self.meta);

@@ -17,7 +17,7 @@ pub use change::{Change, new_virtual_account};
 pub use database::{
     Batch, FILE, RECORDS, SEPARATOR, Store, StoreError, UNFINISHED, database_error, decode, is_store, key,
 };
-pub use details::{CustomerDetails, WithDetails};
+pub use details::CustomerDetails;
 pub use former_names::FormerName;
 pub use hosting::{HostedConnection, HostingCluster, PendingDelivery};
 pub use index::{INDEXED, Index, ascending, descending, natural, write_indexed};

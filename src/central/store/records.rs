@@ -447,6 +447,10 @@ pub struct CentralEvent {
     /// The ids stay the same when an account is renamed.
     pub smart_account_id: Option<u64>,
     pub virtual_account_id: Option<u64>,
+    /// Those of its customer at the time of the event.
+    #[serde(flatten)]
+    #[schemars(skip)]
+    pub details: CustomerDetails,
 }
 
 impl CentralEvent {

@@ -1,7 +1,8 @@
 //! What an operation reads, and the lookups that all subjects need.
 
 use super::{
-    AccountRecord, FormerName, Index, Meta, Reader, ServerRecord, SmartAccount, VirtualAccount, WithDetails, ascending,
+    AccountRecord, CustomerDetails, FormerName, Index, Meta, Reader, ServerRecord, SmartAccount, VirtualAccount,
+    ascending,
 };
 use crate::caller::Caller;
 use crate::keys::Keys;
@@ -112,10 +113,10 @@ impl Snapshot {
         Ok(text.to_owned())
     }
 
-    /// `record` with the details of the customer with this id. A deleted customer has none.
-    pub fn with_details<T>(&self, record: T, customer: Option<u64>) -> Result<WithDetails<T>> {
+    /// The details of the customer with this id. A deleted customer has none.
+    pub fn details(&self, customer: Option<u64>) -> Result<CustomerDetails> {
         let customer = customer.map(|id| self.smart_account_by_id(id)).transpose()?.flatten();
-        Ok(WithDetails { record, details: customer.map(|customer| customer.details).unwrap_or_default() })
+        Ok(customer.map(|customer| customer.details).unwrap_or_default())
     }
 
     /// The virtual account that had these names before it moved to another customer, unless another one has them now.

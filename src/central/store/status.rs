@@ -1,4 +1,4 @@
-//! The statuses of servers and invitations. Released rows have them as texts.
+//! The statuses of servers and invitations. Rows have them as texts.
 
 /// Whether central accepts a server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -12,7 +12,7 @@ use crate::caller::Caller;
 use crate::customers::{AccountRow, Ending, LAPSED_KEPT, OverUsed, RENEWAL_DAYS, Renewals, account_row};
 use crate::refusal::Result;
 use crate::sales::{Exception, book_of, subscriptions_of};
-use crate::servers::{ListedServer, RegistrationRow, ServerRow, Unmet, server_rows};
+use crate::servers::{RegistrationRow, ServerRow, Unmet, server_rows};
 use crate::store::{
     AccountRecord, Registration, RegistrationStatus, ServerRecord, SmartAccount, Snapshot, VirtualAccount, natural,
 };
@@ -58,7 +58,7 @@ pub struct Worklists {
     pub unmet: Sorted<Reverse<(u64, u64, u64)>, Unmet>,
     pub overdue: Sorted<Millis, ServerRow>,
     /// Overdue, refused and contested servers.
-    pub troubled: Sorted<(), ListedServer>,
+    pub troubled: Sorted<(), ServerRow>,
     pub waiting: Sorted<Reverse<Millis>, RegistrationRow>,
     pub positions: Positions,
     pub licenses: HashMap<String, LicenseLists>,
@@ -151,7 +151,7 @@ impl Worklists {
         for row in server_rows(snapshot, caller, &server)? {
             dates.push(row.overdue_from());
             if row.needs_attention(snapshot.now) {
-                self.troubled.push(uid, (), ListedServer::new(snapshot, caller, row)?);
+                self.troubled.push(uid, (), row);
             }
         }
         Ok(dates)

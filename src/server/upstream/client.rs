@@ -279,7 +279,7 @@ impl Upstream {
     pub fn registration_request(&self, id: AccountId) -> Result<Vec<u8>> {
         let account = self.account(id)?;
         let (request, ca_key) = self.signed_registration(&account)?;
-        Ok(documents::sign::<RegistrationRequest>(&self.payload(&account, &request)?, &ca_key, Header::default())?)
+        Ok(documents::sign::<RegistrationRequest>(&self.payload(&account, request)?, &ca_key, Header::default())?)
     }
 
     /// Returns the outstanding request of an account, or starts a synchronization. A request always has the same bytes.
@@ -295,7 +295,7 @@ impl Upstream {
         }
         let (account, outstanding) = self.outstanding(id)?;
         let (request, key) = self.signed_sync(&account, &outstanding)?;
-        Ok(documents::sign::<SyncRequest>(&self.payload(&account, &request)?, &key, Header::default())?)
+        Ok(documents::sign::<SyncRequest>(&self.payload(&account, request)?, &key, Header::default())?)
     }
 
     /// As [`Self::want_certificate`], but only for a server whose products may rely on central's issuer.

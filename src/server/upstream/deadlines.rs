@@ -13,7 +13,6 @@ const RULES_FETCHED: u64 = Millis::HOUR;
 
 /// The dates in central's last response for an account or a license. Only the next response changes them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Deadlines {
     /// When the first proof expires whose license is still usable then.
     pub proof_expires: Option<Millis>,

@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 
 /// A future period for which a response changes the purchased quantity of a license.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct LaterChange {
     pub tag: String,
     pub name: String,

@@ -4,8 +4,8 @@
 use super::certify::before;
 use super::client::{Result, Upstream, UpstreamError, status};
 use documents::{
-    AccountClaim, CertificateRequest, Credentials, Der, DeviceRecords, Digest, FormerKey, FullSyncRequest, Life,
-    NewKeys, OldQuestion, Proof, Reconnection, Recovery, RegistrationRequest, SignedRequest, SyncRequest, TagUsage,
+    AccountClaim, CertificateRequest, Credentials, Der, DeviceRecords, Digest, FormerKey, Life, NewKeys, OldQuestion,
+    Proof, Reconnection, RegistrationRequest, SignedRequest, SyncRequest, TagUsage,
 };
 use license::{Account, AccountKeys, AccountStatus, ServerCertificate, ServerNames, ServerRequest, SyncOutstanding};
 use pki::jws::SigningKey;
@@ -76,6 +76,10 @@ impl Upstream {
             .resent_usage(account.id)
             .map(|kept| DeviceRecords { udi: kept.udi.clone(), records: kept.records.clone() });
         let freed = state.licenses(account.id).filter(|license| license.freed_early_sent > 0);
+        let shortfalls =
+            state.licenses(account.id).filter_map(|license| Some((license.tag.clone(), license.shortfall_sent?)));
+        let lacking = state.licenses(account.id).filter(|license| license.shortfall_sent.is_some());
+        let advice = lacking.filter_map(|license| Some((license.tag.clone(), state.sent_advice(license.id)?.clone())));
         let body = SyncRequest {
             version: documents::VERSION,
             server: state.meta().server_uid.clone(),
@@ -96,38 +100,33 @@ impl Upstream {
                 .iter()
                 .map(|&(old, convert)| OldQuestion { old: Digest(old), convert })
                 .collect(),
+            shortfalls: shortfalls.collect(),
+            advice: advice.collect(),
         };
-        let shortfalls =
-            state.licenses(account.id).filter_map(|license| Some((license.tag.clone(), license.shortfall_sent?)));
-        let mut body = FullSyncRequest::new(body, shortfalls.collect());
-        let lacking = state.licenses(account.id).filter(|license| license.shortfall_sent.is_some());
-        body.advice =
-            lacking.filter_map(|license| Some((license.tag.clone(), state.sent_advice(license.id)?.clone()))).collect();
         Ok((self.signed(documents::text(&body), None)?, signer))
     }
 
     /// The payload of a request document, with what central needs if it has lost the account or the TLS issuer.
-    pub(super) fn payload(&self, account: &Account, request: &SignedRequest) -> Result<String> {
+    pub(super) fn payload(&self, account: &Account, mut request: SignedRequest) -> Result<String> {
         let state = self.ledger().state();
-        let mut recovery = Recovery::default();
         if let Some(keys) = account.keys.as_ref().filter(|keys| !keys.ca_chain.is_empty()) {
             let ca_key = self.open(AccountKeys::CA_KEY_CONTEXT, &keys.ca_key)?;
             let signer = self.open(AccountKeys::SIGNER_KEY_CONTEXT, &keys.signer_key)?;
-            let claim = AccountClaim::new(request, account, keys, signer.public_key().to_jwk());
+            let claim = AccountClaim::new(&request, account, keys, signer.public_key().to_jwk());
             if let Some(code) = self.code(account)? {
-                recovery.reconnection = Some(Reconnection::new(&claim, &ca_key, &code)?);
+                request.reconnection = Some(Reconnection::new(&claim, &ca_key, &code)?);
             }
             // Each request has them, because a file cannot be asked for more.
             if let Some(kept) = state.attestation(account.id) {
-                recovery.credentials = Some(Credentials::new(&claim, &ca_key, kept.document.clone())?);
+                request.credentials = Some(Credentials::new(&claim, &ca_key, kept.document.clone())?);
             }
         }
         let certificate = account.sync.outstanding.as_ref().map_or(&account.server, |outstanding| &outstanding.server);
-        let needs_issuer = certificate.is_some() || recovery.reconnection.is_some();
+        let needs_issuer = certificate.is_some() || request.reconnection.is_some();
         if needs_issuer && state.server_certificate().is_issued_by(self.vendor) {
-            recovery.tls_issuer = state.server_certificate().issuer().map(|der| Der(der.to_vec()));
+            request.tls_issuer = state.server_certificate().issuer().map(|der| Der(der.to_vec()));
         }
-        Ok(recovery.payload(request))
+        Ok(request.payload())
     }
 
     fn code(&self, account: &Account) -> Result<Option<RegistrationCode>> {

@@ -38,7 +38,6 @@ const DENIAL_JITTER: u64 = MINUTE;
 
 /// What causes an automatic synchronization.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum Trigger {
     Schedule,
     Term,

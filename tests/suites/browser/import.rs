@@ -1,6 +1,6 @@
 //! A vendor moves in, by clicks: 500 customers from a spreadsheet, and a webhook for the shop.
 
-use central::admin::{AdminReply, AdminRequest, Caller};
+use central::admin::{Caller, Reply, Request};
 use central::{Service, serve};
 use machine::wall_clock;
 use std::path::PathBuf;
@@ -33,12 +33,12 @@ fn an_operator_imports_500_customers_and_adds_a_webhook() {
     let (name, passwords) = ("olga".to_owned(), pki::passwords::Passwords::default());
     let password_hash = runtime.block_on(passwords.hash(&name, PASSWORD.to_owned().into(), 1)).unwrap();
     service
-        .admin(&caller, AdminRequest::CreateUser { name, smart_account: None, password_hash, must_change: false })
+        .request(&caller, Request::CreateUser { name, smart_account: None, password_hash, must_change: false })
         .unwrap();
     let (listen, hosts) = ("127.0.0.1:0".parse().unwrap(), ["127.0.0.1".to_owned()]);
     let central = runtime.block_on(serve::start(service, &home.0, listen, &hosts, wall_clock())).unwrap();
-    let accounts = || match runtime.block_on(serve::ask(&home.0, &AdminRequest::ListAccounts)) {
-        Ok(AdminReply::Accounts(rows)) => rows,
+    let accounts = || match runtime.block_on(serve::request(&home.0, &Request::ListAccounts)) {
+        Ok(Reply::Accounts(rows)) => rows,
         other => panic!("{other:?}"),
     };
     let driver = Driver::new(&home);

@@ -11,8 +11,8 @@ async fn a_copy_continues_and_assigns_nothing_twice() {
     let mut scene = Scene::new().await;
     let code = code_for(&scene.central, "Lab").await;
     let copy = scene.central.dir.path().join("copy");
-    scene.central.ask(AdminRequest::BackUp { to: copy.clone() }).await;
-    let again = serve::ask(&scene.central.home(), &AdminRequest::BackUp { to: copy.clone() }).await.unwrap_err();
+    scene.central.ask(Request::BackUp { to: copy.clone() }).await;
+    let again = serve::request(&scene.central.home(), &Request::BackUp { to: copy.clone() }).await.unwrap_err();
     assert!(again.to_string().contains("is not empty"), "{again}");
 
     // After the copy was made, the code is used, and a server synchronizes twice.
@@ -45,7 +45,7 @@ async fn a_copy_continues_and_assigns_nothing_twice() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_backup_that_fails_is_reported_and_stops_nothing() {
     let central = Central::start().await;
-    central.refused(AdminRequest::BackUp { to: central.home().join("vendor-root.pem/copy") }).await;
+    central.refused(Request::BackUp { to: central.home().join("vendor-root.pem/copy") }).await;
     let folder = daily(&central).parent().unwrap().to_owned();
     std::fs::remove_dir_all(folder).unwrap();
     run(&central, &["settings", "set", "backup-keep", "2"]);

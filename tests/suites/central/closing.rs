@@ -8,14 +8,14 @@ impl Scene {
     }
 
     async fn closed_at_central(&self) -> Vec<ServerRow> {
-        match self.central.ask(AdminRequest::ListServers { closed: true }).await {
-            AdminReply::Servers(rows) => rows.into_iter().filter(|row| row.closed.is_some()).collect(),
+        match self.central.ask(Request::ListServers { closed: true }).await {
+            Reply::Servers(rows) => rows.into_iter().filter(|row| row.closed.is_some()).collect(),
             other => panic!("{other:?}"),
         }
     }
 
     async fn bound(&self, virtual_account: &str) -> Option<String> {
-        let AdminReply::Accounts(rows) = self.central.ask(AdminRequest::ListAccounts).await else { panic!() };
+        let Reply::Accounts(rows) = self.central.ask(Request::ListAccounts).await else { panic!() };
         rows.into_iter().find(|row| row.virtual_account.as_deref() == Some(virtual_account)).unwrap().account
     }
 }

@@ -5,9 +5,7 @@ use super::*;
 use serde_json::json;
 
 async fn sell(central: &Central, name: &str, lines: usize) {
-    central
-        .ask(AdminRequest::CreateAccount { smart_account: name.into(), virtual_accounts: vec!["Site".into()] })
-        .await;
+    central.ask(Request::CreateAccount { smart_account: name.into(), virtual_accounts: vec!["Site".into()] }).await;
     let lines = vec![json!({"tag": "BASE", "quantity": 7, "days": 30}); lines];
     let order = json!({"order": {"add": {"smart_account": name, "virtual_account": "Site", "lines": lines}}});
     central.ask(serde_json::from_value(order).unwrap()).await;

@@ -39,7 +39,7 @@ async fn a_site_moves_with_its_server_and_its_subscription() {
     shop.ask(json!({"create-account": {"smart_account": "Parent", "virtual_accounts": ["Default"]}})).unwrap();
     let move_as = |name: Value| {
         let destination = json!({"to": "Parent", "name": name});
-        shop.request(json!({"customer": {"move": of_customer(json!({"destination": destination}))}}))
+        shop.ask(json!({"customer": {"move": of_customer(json!({"destination": destination}))}}))
     };
     refuses(move_as(json!(null)), "already has a virtual account Default");
     move_as(json!("Berlin")).unwrap();

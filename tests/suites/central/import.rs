@@ -1,8 +1,8 @@
 //! The import of spreadsheets.
 
-use super::shop::{Shop, Value, json};
+use super::shop::{Shop, Value, all_events, json};
 use super::*;
-use central::admin::{ShopReply, ShopRequest};
+use central::admin::{Reply, Request};
 use central::import::{Import, Reading, Report};
 
 const HEADER: &str =
@@ -19,10 +19,8 @@ Empty,,,,,,,,
 fn send(shop: &Shop, file: impl AsRef<[u8]>, answers: &[(&str, &str)], dry_run: bool) -> Report {
     let mut reading = Reading::default();
     answers.iter().for_each(|(option, value)| reading.set(option, value).unwrap());
-    let request = ShopRequest::Import(Import { file: Der(file.as_ref().to_vec()), reading, dry_run });
-    let AdminReply::Shop(ShopReply::Import(report)) = shop.service.admin(&operator(), request.into()).unwrap() else {
-        panic!()
-    };
+    let request = Request::Import(Import { file: Der(file.as_ref().to_vec()), reading, dry_run });
+    let Reply::Import(report) = shop.service.request(&operator(), request).unwrap() else { panic!() };
     *report
 }
 
@@ -38,7 +36,7 @@ fn preview(shop: &Shop, file: impl AsRef<[u8]>, answers: &[(&str, &str)]) -> Val
 }
 
 fn everything(shop: &Shop) -> [Value; 5] {
-    [json!("list-accounts"), json!("old-licenses"), json!("events"), json!("verify-audit"), json!({"sales": "catalog"})]
+    [json!("list-accounts"), json!("old-licenses"), all_events(), json!("verify-audit"), json!({"sales": "catalog"})]
         .map(|request| shop.ask(request).unwrap())
 }
 

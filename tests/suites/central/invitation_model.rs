@@ -36,10 +36,10 @@ impl Model {
 
     fn invite(&mut self, site: &str, days: Option<u64>) {
         let new = json!({"customer_name": "Corp", "virtual_account": site, "days": days});
-        let invited = self.shop.request(json!({"invitation": {"create": new}})).unwrap()["invitation"].take();
+        let invited = self.shop.ask(json!({"invitation": {"create": new}})).unwrap();
         assert_eq!(invited["warning"].is_string(), self.servers.contains_key(site), "{invited}");
         self.issued.push(Issued {
-            invitation: invited["long_invitation"].as_str().unwrap().parse().unwrap(),
+            invitation: invited["invitation"].as_str().unwrap().parse().unwrap(),
             id: invited["id"].as_str().unwrap().into(),
             expires: self.shop.now() + days.unwrap_or(180) * Millis::DAY,
             is_revoked: false,
@@ -82,7 +82,11 @@ impl Model {
         let code = Some(sealer.seal(Account::CODE_CONTEXT, invitation.code.to_string().as_bytes()));
         let request = AccountRequest { smart_account: invitation.smart_account.clone(), code, ..request("MINE", site) };
         let account = make_account(&ledger, request);
-        let node = node(&ledger, &sealer, VendorRoot::from_pem(invitation.root.as_ref().unwrap()).unwrap());
+        let node = node(
+            &ledger,
+            &sealer,
+            VendorRoot::with_hash(self.shop.service.keys().root(), &invitation.root_hash).unwrap(),
+        );
         node.approve_locally(account, "admin").await.unwrap();
         let document = node.registration_request(account).unwrap();
         let [first, repeated] = [(); 2].map(|()| {

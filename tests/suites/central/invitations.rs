@@ -116,7 +116,5 @@ async fn three_commands_lead_to_an_invitation_and_a_new_host_name_works_at_once(
     assert!(code == 0 && said.starts_with("Serving https://localhost:"), "{said}");
     let second: Invitation = run("invite Example -o plain").1.parse().unwrap();
     assert_eq!(second.url, central.url.replace("127.0.0.1", "localhost"));
-    let long: Invitation = run("invite Example --long -o plain").1.parse().unwrap();
-    assert_eq!((second.root.is_some(), long.root.is_some(), long.root_hash), (false, true, second.root_hash));
     assert_eq!(accept(&second, SERVER).await, Ok(7));
 }

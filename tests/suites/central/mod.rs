@@ -12,6 +12,7 @@ mod hosting;
 mod import;
 mod invitation_model;
 mod invitations;
+mod json;
 mod keys;
 mod limits;
 mod line_rules;
@@ -46,7 +47,7 @@ mod sync_times;
 mod webhooks;
 mod worklists;
 
-use central::admin::{AdminReply, AdminRequest, Caller, Entitle, ServerRow};
+use central::admin::{Caller, Reply, Request, ServerRow, SetLicense};
 use central::serve::Running;
 use central::{CentralError, Service, serve};
 use documents::RefusalReason;
@@ -76,7 +77,7 @@ type Memory = MemoryLedger<Begun>;
 struct Begun(Arc<parking_lot::Mutex<Vec<(AccountId, SyncOutstanding)>>>);
 
 impl Observer for Begun {
-    fn applied(&self, request: &Request, outcome: &Outcome, state: &State) {
+    fn applied(&self, request: &license::Request, outcome: &Outcome, state: &State) {
         if let (Command::BeginSync { account }, Outcome::SyncBegun { .. }) = (&request.command, outcome) {
             let frozen = state.account(*account).and_then(|a| a.sync.outstanding.clone());
             self.0.lock().extend(frozen.map(|frozen| (*account, frozen)));
@@ -142,29 +143,29 @@ impl Central {
         VendorRoot::from_file(&self.home().join("vendor-root.pem")).unwrap()
     }
 
-    async fn ask(&self, request: AdminRequest) -> AdminReply {
-        serve::ask(&self.home(), &request).await.unwrap()
+    async fn ask(&self, request: Request) -> Reply {
+        serve::request(&self.home(), &request).await.unwrap()
     }
 
-    async fn refused(&self, request: AdminRequest) {
-        serve::ask(&self.home(), &request).await.unwrap_err();
+    async fn refused(&self, request: Request) {
+        serve::request(&self.home(), &request).await.unwrap_err();
     }
 
     /// Accepts the copy of the server that has received this refusal.
     async fn take_back(&self, refused: &UpstreamError) {
-        self.ask(AdminRequest::Readopt { server: SERVER.into(), copy: Some(copy_name(refused)) }).await;
+        self.ask(Request::Readopt { server: SERVER.into(), copy: Some(copy_name(refused)) }).await;
     }
 
     async fn servers(&self) -> Vec<ServerRow> {
-        match self.ask(AdminRequest::ListServers { closed: false }).await {
-            AdminReply::Servers(rows) => rows,
+        match self.ask(Request::ListServers { closed: false }).await {
+            Reply::Servers(rows) => rows,
             other => panic!("{other:?}"),
         }
     }
 
     async fn event_kinds(&self) -> Vec<String> {
-        match self.ask(AdminRequest::Events).await {
-            AdminReply::Events(events) => events.into_iter().map(|e| e.kind).collect(),
+        match self.ask(Request::EventFeed { after: 0, limit: u64::MAX }).await {
+            Reply::EventFeed(events) => events.into_iter().map(|e| e.kind).collect(),
             other => panic!("{other:?}"),
         }
     }
@@ -183,15 +184,15 @@ impl Central {
 }
 
 /// The requests that approve all waiting accounts in a list.
-fn approvals(listed: AdminReply) -> impl Iterator<Item = AdminRequest> {
-    let AdminReply::Registrations(rows) = listed else { panic!("{listed:?}") };
+fn approvals(listed: Reply) -> impl Iterator<Item = Request> {
+    let Reply::Registrations(rows) = listed else { panic!("{listed:?}") };
     let waiting = rows.into_iter().filter(|row| row.status == "waits");
-    waiting.map(|row| AdminRequest::ApproveRegistration { id: row.id })
+    waiting.map(|row| Request::ApproveRegistration { id: row.id })
 }
 
 async fn approve_all(home: &Path) {
-    for approval in approvals(serve::ask(home, &AdminRequest::ListRegistrations).await.unwrap()) {
-        serve::ask(home, &approval).await.unwrap();
+    for approval in approvals(serve::request(home, &Request::ListRegistrations).await.unwrap()) {
+        serve::request(home, &approval).await.unwrap();
     }
 }
 
@@ -210,8 +211,8 @@ fn answered(service: &Service, document: &[u8]) -> Result<Vec<u8>, String> {
     let answer = || service.answer(document).map_err(|e| e.to_string());
     answer().or_else(|refused| {
         if refused.contains("waits for the vendor's approval") {
-            let listed = service.admin(&operator(), AdminRequest::ListRegistrations).unwrap();
-            approvals(listed).for_each(|approval| drop(service.admin(&operator(), approval).unwrap()));
+            let listed = service.request(&operator(), Request::ListRegistrations).unwrap();
+            approvals(listed).for_each(|approval| drop(service.request(&operator(), approval).unwrap()));
         }
         answer()
     })
@@ -245,31 +246,25 @@ fn operator() -> Caller {
 
 fn stock(service: &Service) {
     let virtual_accounts = vec!["Default".into(), "Lab".into()];
-    service
-        .admin(&operator(), AdminRequest::CreateAccount { smart_account: "Example".into(), virtual_accounts })
-        .unwrap();
+    service.request(&operator(), Request::CreateAccount { smart_account: "Example".into(), virtual_accounts }).unwrap();
     entitle(service, "BASE", 10);
     entitle(service, "LAB", 0);
 }
 
-fn entitlement(tag: &str, quantity: u64) -> AdminRequest {
-    AdminRequest::Entitle(Entitle {
+fn entitlement(tag: &str, quantity: u64) -> Request {
+    Request::SetLicense(SetLicense {
         smart_account: "Example".into(),
         virtual_account: "Default".into(),
         tag: tag.into(),
-        name: format!("{tag} License"),
-        quantity,
-        term_start: None,
-        term_end: None,
-        billing: BillingKind::Prepaid,
-        export_controlled: false,
-        covered_by: None,
-        policy: Default::default(),
+        name: Some(format!("{tag} License")),
+        quantity: Some(quantity),
+        billing: Some(BillingKind::Prepaid),
+        ..SetLicense::default()
     })
 }
 
 fn entitle(service: &Service, tag: &str, quantity: u64) {
-    service.admin(&operator(), entitlement(tag, quantity)).unwrap();
+    service.request(&operator(), entitlement(tag, quantity)).unwrap();
 }
 
 /// A new on-prem server that knows the URL of central.
@@ -464,8 +459,8 @@ async fn central_confirms_a_clock_that_is_in_doubt_and_right() {
 async fn spare_licenses_cover_by_the_rules_of_central() {
     let scene = Scene::new().await;
     let covered = |by: &[&str]| {
-        let AdminRequest::Entitle(base) = entitlement("LAB", 1) else { unreachable!() };
-        AdminRequest::Entitle(Entitle { covered_by: Some(by.iter().map(|t| (*t).into()).collect()), ..base })
+        let Request::SetLicense(base) = entitlement("LAB", 1) else { unreachable!() };
+        Request::SetLicense(SetLicense { covered_by: Some(by.iter().map(|t| (*t).into()).collect()), ..base })
     };
     scene.central.ask(covered(&["BASE"])).await;
     scene.node.synchronize(scene.account, "admin").await.unwrap();
@@ -483,7 +478,7 @@ async fn spare_licenses_cover_by_the_rules_of_central() {
     assert!(matches!(authorized, Outcome::Authorized(a) if a.in_compliance()));
     scene.node.synchronize(scene.account, "admin").await.unwrap();
 
-    let AdminReply::Accounts(accounts) = scene.central.ask(AdminRequest::ListAccounts).await else { panic!() };
+    let Reply::Accounts(accounts) = scene.central.ask(Request::ListAccounts).await else { panic!() };
     let account = accounts.iter().find(|a| a.virtual_account.as_deref() == Some("Default")).unwrap();
     let state = scene.ledger.state();
     for (tag, expected) in [("BASE", (0, -3)), ("LAB", (4, 3))] {
@@ -771,7 +766,7 @@ async fn a_restored_server_waits_for_the_vendor_and_then_the_original_is_refused
     // last one that sent a request.
     let error = restored.synchronize(scene.account, "admin").await.unwrap_err();
     refused(other.synchronize(scene.account, "admin").await.unwrap_err());
-    scene.central.refused(AdminRequest::Readopt { server: SERVER.into(), copy: None }).await;
+    scene.central.refused(Request::Readopt { server: SERVER.into(), copy: None }).await;
     scene.central.take_back(&error).await;
     restored.synchronize(scene.account, "admin").await.unwrap();
     for (ledger, node) in [(&scene.ledger, &scene.node), (&other_ledger, &other)] {
@@ -828,7 +823,7 @@ async fn all_requests_of_a_revoked_server_are_refused() {
     let scene = Scene::new().await;
     let request = scene.node.begin_sync(scene.account, "admin").await.unwrap();
     scene.central.post(&request).await.unwrap();
-    scene.central.ask(AdminRequest::Revoke { server: SERVER.into() }).await;
+    scene.central.ask(Request::Revoke { server: SERVER.into() }).await;
     let error = scene.node.synchronize(scene.account, "admin").await.unwrap_err();
     assert_eq!(refusal(&error), RefusalReason::ServerRevoked);
     let second = request_account(&scene.ledger, "SECOND", "Lab");
@@ -853,7 +848,7 @@ async fn a_virtual_account_has_only_one_account() {
     assert_eq!(refusal(&error), RefusalReason::NotApproved);
 
     // After the vendor has released it, the other account can use it. Requests of the former account are refused.
-    scene.central.ask(AdminRequest::Release { server: SERVER.into(), account: "TEST".into() }).await;
+    scene.central.ask(Request::Release { server: SERVER.into(), account: "TEST".into() }).await;
     other_node.register(rival, "admin").await.unwrap();
     let error = scene.node.synchronize(scene.account, "admin").await.unwrap_err();
     assert_eq!(refusal(&error), RefusalReason::AccountUnknown);
@@ -997,8 +992,8 @@ async fn a_central_that_is_killed_after_an_acknowledgement_loses_nothing() {
         drop(central);
         last = Some((request, response));
     }
-    let AdminReply::Servers(rows) =
-        reopen(&home).await.admin(&operator(), AdminRequest::ListServers { closed: false }).unwrap()
+    let Reply::Servers(rows) =
+        reopen(&home).await.request(&operator(), Request::ListServers { closed: false }).unwrap()
     else {
         panic!()
     };

@@ -52,7 +52,7 @@ impl Scene {
     }
 
     async fn sums(&self) -> Vec<(String, u64)> {
-        let AdminReply::Metered(sums) = self.central.ask(AdminRequest::Metered).await else { panic!() };
+        let Reply::Metered(sums) = self.central.ask(Request::Metered).await else { panic!() };
         sums.into_iter().map(|sum| (sum.period, sum.amount)).collect()
     }
 }
@@ -71,7 +71,7 @@ async fn a_restored_central_gets_the_later_usage_again_and_counts_it_once() {
         scene.report("1", &[record(sequence, amount, now)]);
         scene.sync().await;
         if sequence == 1 {
-            scene.central.ask(AdminRequest::BackUp { to: copy.clone() }).await;
+            scene.central.ask(Request::BackUp { to: copy.clone() }).await;
         }
     }
     scene.report("1", &[record(4, 4_000, now)]);
@@ -143,7 +143,7 @@ async fn the_meter_sets_periods_and_dates_and_many_records_take_several_requests
     };
     scene
         .central
-        .ask(AdminRequest::SetPolicy(SetPolicy {
+        .ask(Request::SetPolicy(SetPolicy {
             smart_account: "Example".into(),
             virtual_account: "Default".into(),
             tag: "BASE".into(),
@@ -167,7 +167,7 @@ async fn the_meter_sets_periods_and_dates_and_many_records_take_several_requests
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_old_license_is_converted_once_for_one_customer() {
     let scene = Scene::newest().await;
-    scene.central.ask(AdminRequest::CreateAccount { smart_account: "Rival".into(), virtual_accounts: vec![] }).await;
+    scene.central.ask(Request::CreateAccount { smart_account: "Rival".into(), virtual_accounts: vec![] }).await;
     let (ours, rival) = (
         scene.account,
         make_account(&scene.ledger, AccountRequest { smart_account: "Rival".into(), ..request("RIVAL", "Default") }),
@@ -177,7 +177,7 @@ async fn an_old_license_is_converted_once_for_one_customer() {
     assert_eq!(ca::certificate_key(&signer).unwrap().algorithm(), pki::jws::Algorithm::Es256);
     let old = ["A", "B", "unknown"].map(|name| (Digest::of_text(name).0, name.to_owned()));
     let entry = |n: usize, tag: &str, owner: Option<&str>| {
-        AdminRequest::SetOldLicense(SetOldLicense {
+        Request::SetOldLicense(SetOldLicense {
             sha256: Digest(old[n].0),
             description: "old".into(),
             smart_account: owner.map(Into::into),
@@ -226,9 +226,7 @@ async fn an_old_license_is_converted_once_for_one_customer() {
         (verdicts(ours)[0].status, ["BASE", "NEW"].map(|tag| purchased(&scene.ledger, ours, tag))),
         (AlreadyConverted, [20, 5])
     );
-    let AdminReply::OrderBook(orders) = scene.central.ask(AdminRequest::OrderBook(Default::default())).await else {
-        panic!()
-    };
+    let Reply::OrderBook(orders) = scene.central.ask(Request::OrderBook(Default::default())).await else { panic!() };
     let by: Vec<_> = orders.iter().map(|order| format!("{} {}", order.id, order.history[0].actor)).collect();
     assert_eq!(by, ["ord_3 conversion", "ord_2 conversion", "ord_1 tester"]);
     scene.central.refused(entry(0, "BASE", None)).await;

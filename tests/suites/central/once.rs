@@ -118,8 +118,8 @@ impl Play {
         let (central, to) = watch::channel(scene.central.url());
         let (way, how) = watch::channel(Way::Open);
         for name in &ACCOUNTS[1..] {
-            let AdminRequest::Entitle(base) = entitlement("BASE", 7) else { panic!() };
-            scene.central.ask(AdminRequest::Entitle(Entitle { virtual_account: (*name).into(), ..base })).await;
+            let Request::SetLicense(base) = entitlement("BASE", 7) else { panic!() };
+            scene.central.ask(Request::SetLicense(SetLicense { virtual_account: (*name).into(), ..base })).await;
         }
         for (_, account) in &accounts {
             scene.node.synchronize(*account, "admin").await.unwrap();
@@ -150,7 +150,7 @@ impl Play {
             assert_eq!(*first, frozen, "what was frozen for account {account}, {}, has changed", begun.seq);
         }
         let rows = self.scene.central.servers().await;
-        let AdminReply::Accounts(listed) = self.scene.central.ask(AdminRequest::ListAccounts).await else { panic!() };
+        let Reply::Accounts(listed) = self.scene.central.ask(Request::ListAccounts).await else { panic!() };
         for (name, account) in &self.accounts {
             let book = self.books.entry(*account).or_default();
             let row = rows.iter().find(|row| row.account.as_deref() == Some(name)).unwrap();

@@ -3,6 +3,7 @@
 use super::pages::signed_in;
 use super::rest::{Rest, http};
 use super::*;
+use testkit::wait::until;
 
 async fn metrics(central: &Central, token: &str) -> (u16, String) {
     let answer = http(central).get(format!("{}/metrics", central.url())).bearer_auth(token).send().await.unwrap();
@@ -14,7 +15,9 @@ async fn the_metrics_need_an_operator_or_their_own_port() {
     let mut central = Scene::new().await.central;
     assert_eq!(metrics(&central, "guess").await.0, 401);
     assert_eq!(metrics(&central, &Rest::new(&central, &["--smart-account", "Example"]).token).await.0, 403);
-    let port = central.running.as_mut().unwrap().serve_metrics("127.0.0.1:0".parse().unwrap()).await.unwrap();
+    let port = std::net::SocketAddr::from(([127, 0, 0, 1], testkit::ports::port(0)));
+    central.running.as_mut().unwrap().serve_metrics_when_free(port);
+    until("the metrics port", || std::net::TcpStream::connect(port).is_ok());
     let plain = http(&central).get(format!("http://{port}/metrics")).send().await.unwrap().text().await.unwrap();
     for text in [plain, metrics(&central, &Rest::new(&central, &[]).token).await.1] {
         for line in [
@@ -49,7 +52,7 @@ async fn only_operators_manage_users_tokens_and_settings() {
     let token = made.split_once("id=\"secret\"").unwrap().1.split(['>', '<']).nth(1).unwrap();
     assert_eq!(metrics(&central, token).await.0, 200);
     ann.post("/tokens", &form).await.says("already is a token");
-    let AdminReply::Tokens(all) = central.ask(AdminRequest::ListTokens).await else { panic!() };
+    let Reply::Tokens(all) = central.ask(Request::ListTokens).await else { panic!() };
     ann.post(&format!("/tokens/revoke?id={}", all[0].id), &[]).await.says("No tokens yet");
     assert_eq!(metrics(&central, token).await.0, 401);
 
@@ -91,7 +94,7 @@ async fn revoking_a_server_first_names_its_customers() {
     let mut operator = signed_in(&scene.central, &["ann"]).await;
     operator.get(&format!("/servers/confirm?action=Revoke&server={SERVER}")).await.says("which belongs to Example.");
 
-    let AdminReply::Servers(rows) = scene.central.ask(AdminRequest::ListServers { closed: false }).await else {
+    let Reply::Servers(rows) = scene.central.ask(Request::ListServers { closed: false }).await else {
         panic!("no servers")
     };
     let hosted =

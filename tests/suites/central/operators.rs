@@ -284,9 +284,9 @@ async fn a_running_central_names_who_is_on_its_socket() {
     let request = scene.node.begin_sync(scene.account, "admin").await.unwrap();
     let document = String::from_utf8(request).unwrap();
     for _ in 0..2 {
-        scene.central.ask(AdminRequest::Answer { document: document.clone() }).await;
+        scene.central.ask(Request::Answer { document: document.clone() }).await;
     }
-    let AdminReply::Audit(entries) = scene.central.ask(AdminRequest::Audit { after: 0 }).await else { panic!() };
+    let Reply::Audit(entries) = scene.central.ask(Request::Audit { after: 0 }).await else { panic!() };
     let answers: Vec<_> = entries.iter().filter(|entry| entry.action == "answer").collect();
     assert_eq!(answers.len(), 1);
     assert_eq!(answers[0].actor, format!("uid {}", rustix::process::getuid().as_raw()));

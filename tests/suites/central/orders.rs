@@ -302,7 +302,7 @@ fn a_quoted_idempotency_key_is_the_same_key() {
     let shop = Shop::new();
     let add = json!({"smart_account": "Example", "virtual_account": "Default", "lines": [{"tag": "X", "quantity": 1}]});
     let repeated = |key: &str| {
-        shop.ask(json!({"once": {"key": key, "request": {"order": {"add": add}}}})).unwrap()["repeated"] == true
+        shop.ask(json!({"keyed": {"key": key, "request": {"order": {"add": add}}}})).unwrap()["repeated"] == true
     };
     assert_eq!(["k1", "\"k1\"", "\"k2\"", "k2"].map(repeated), [false, true, false, true]);
     // The first one stores the key with its quotes, as earlier releases did.
@@ -323,7 +323,7 @@ fn a_second_restore_of_one_backup_uses_new_numbers() {
             store.commit(batch).unwrap();
         });
         let order = shop.add("A", json!([{"tag": "X", "quantity": 1}])).unwrap();
-        let events = shop.ask(json!("events")).unwrap();
+        let events = shop.ask(all_events()).unwrap();
         (order.order.id, events.as_array().unwrap().last().unwrap()["seq"].as_u64())
     });
     assert!(first.0 != second.0 && first.1 < second.1, "{first:?}, {second:?}");

@@ -257,7 +257,7 @@ async fn an_uploaded_request_file_gets_the_response_file() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_user_of_a_smart_account_sees_only_that_one() {
     let scene = Scene::new().await;
-    let other = AdminRequest::CreateAccount { smart_account: "Else".into(), virtual_accounts: vec!["X".into()] };
+    let other = Request::CreateAccount { smart_account: "Else".into(), virtual_accounts: vec!["X".into()] };
     scene.central.ask(other).await;
     let mut own = signed_in(&scene.central, &["eve", "--smart-account", "Example"]).await;
     let mut other = signed_in(&scene.central, &["zoe", "--smart-account", "Else"]).await;
@@ -351,7 +351,7 @@ async fn the_overview_says_who_is_short_and_who_waits() {
     page.says("No servers are overdue.");
     page.says("SECOND");
 
-    let other = AdminRequest::CreateAccount { smart_account: "Else".into(), virtual_accounts: vec!["X".into()] };
+    let other = Request::CreateAccount { smart_account: "Else".into(), virtual_accounts: vec!["X".into()] };
     scene.central.ask(other).await;
     let page = signed_in(&scene.central, &["zoe", "--smart-account", "Else"]).await.get("/").await;
     page.says("No server has connected yet");
@@ -438,7 +438,7 @@ async fn an_order_is_renewed_changed_and_cancelled_on_the_pages() {
     let policy = "/policy?smart=Example&va=Default&tag=LAB";
     assert!(ann.get(policy).await.text.contains(r#"value="120" autocomplete="off" id="grace""#));
     ann.post(policy, &[("over-use", "allow"), ("lease", "0"), ("copies", "warn"), ("maintenance", "2999-06-30")]).await;
-    let AdminReply::Accounts(rows) = central.ask(AdminRequest::ListAccounts).await else { panic!() };
+    let Reply::Accounts(rows) = central.ask(Request::ListAccounts).await else { panic!() };
     assert_eq!(
         rows[0].licenses[1].policy,
         Policy { maintenance_until: Some("2999-06-30".into()), ..Policy::default() }

@@ -138,7 +138,7 @@ fn numbers_of_events_only_grow_through_a_full_ring_of_release_0_1_and_a_restore(
         shop.add("R", json!([{"tag": "X", "quantity": 1}])).unwrap();
     }
     let after = |after: u64, member: &str| -> Value {
-        let events = shop.ask(json!({"shop": {"events": {"after": after, "limit": 3}}})).unwrap();
+        let events = shop.ask(json!({"event-feed": {"after": after, "limit": 3}})).unwrap();
         events.as_array().unwrap().iter().map(|event| event[member].clone()).collect()
     };
     assert_eq!([after(0, "seq"), after(9_999, "message")], [json!([8, 9, 10]), json!(["10000", "10001", "10002"])]);

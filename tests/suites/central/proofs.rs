@@ -135,8 +135,8 @@ async fn air_gapped(line: Value) -> Shop {
     shop.add("A", json!([line])).unwrap();
     shop.node.approve_account(shop.account, "admin").await.unwrap_err();
     shop.service.answer(&shop.request_file().await).unwrap_err();
-    let waiting = shop.service.admin(&operator(), AdminRequest::ListRegistrations).unwrap();
-    approvals(waiting).for_each(|approval| drop(shop.service.admin(&operator(), approval).unwrap()));
+    let waiting = shop.service.request(&operator(), Request::ListRegistrations).unwrap();
+    approvals(waiting).for_each(|approval| drop(shop.service.request(&operator(), approval).unwrap()));
     shop
 }
 

@@ -41,7 +41,7 @@ async fn renewed_pins(scene: &Scene, account: AccountId) -> (Vec<String>, Vec<u8
 }
 
 async fn release(scene: &Scene) {
-    scene.central.ask(AdminRequest::Release { server: SERVER.into(), account: "TEST".into() }).await;
+    scene.central.ask(Request::Release { server: SERVER.into(), account: "TEST".into() }).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -50,7 +50,7 @@ async fn accounts_with_later_keys_or_a_later_registration_keep_their_pins() {
     // From version 11 on, a server needs no code after a restore.
     scene.ledger.must(Command::UseDataVersion { version: 10 });
     let copy = scene.central.dir.path().join("copy");
-    scene.central.ask(AdminRequest::BackUp { to: copy.clone() }).await;
+    scene.central.ask(Request::BackUp { to: copy.clone() }).await;
     let second = request_account(&scene.ledger, "SECOND", "Lab");
     admit(&scene.central.home(), &scene.node, second).await.unwrap();
     renewed_pins(&scene, scene.account).await;
@@ -151,7 +151,7 @@ async fn servers_learn_new_names_and_a_code_outlives_a_rename() {
     let scene = scene().await;
     let code = code_for(&scene.central, "Lab").await;
     let name = format!("{} A/S", "Я".repeat(196));
-    scene.central.ask(AdminRequest::RenameAccount { smart_account: "Example".into(), name: name.clone() }).await;
+    scene.central.ask(Request::RenameAccount { smart_account: "Example".into(), name: name.clone() }).await;
     scene.node.synchronize(scene.account, "admin").await.unwrap();
     assert_eq!(scene.account().smart_account, name);
 

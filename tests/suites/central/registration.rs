@@ -10,7 +10,7 @@ pub async fn code_for(central: &Central, virtual_account: &str) -> RegistrationC
     let code = RegistrationCode::generate();
     let (smart_account, virtual_account) = ("Example".into(), virtual_account.into());
     let (id, key) = (code.name(), Digest(code.key().0));
-    central.ask(AdminRequest::CreateRegistration { smart_account, virtual_account, id, key, days: 1 }).await;
+    central.ask(Request::CreateRegistration { smart_account, virtual_account, id, key, days: 1 }).await;
     code
 }
 
@@ -76,7 +76,7 @@ async fn a_code_is_valid_for_one_account_and_its_virtual_account() {
     assert_eq!(refused(server_with(&central, STRANGER, "Default", &code)).await, RefusalReason::CodeInvalid);
 
     let revoked = code_for(&central, "Lab").await;
-    central.ask(AdminRequest::RevokeRegistration { id: revoked.name() }).await;
+    central.ask(Request::RevokeRegistration { id: revoked.name() }).await;
     assert_eq!(refused(server_with(&central, STRANGER, "Lab", &revoked)).await, RefusalReason::CodeInvalid);
 }
 
@@ -93,7 +93,7 @@ async fn no_customer_can_use_the_server_of_another_one() {
     assert_eq!(scene.central.servers().await.len(), 1);
 
     // After the vendor has released its account, the server may have lost its key.
-    scene.central.ask(AdminRequest::Release { server: SERVER.into(), account: "TEST".into() }).await;
+    scene.central.ask(Request::Release { server: SERVER.into(), account: "TEST".into() }).await;
     thief.register(account, "admin").await.unwrap();
 }
 

@@ -177,7 +177,7 @@ async fn a_token_of_a_smart_account_sees_only_that_one_and_changes_nothing() {
     let scene = Scene::new().await;
     scene
         .central
-        .ask(AdminRequest::CreateAccount { smart_account: "Else".into(), virtual_accounts: vec!["X".into()] })
+        .ask(Request::CreateAccount { smart_account: "Else".into(), virtual_accounts: vec!["X".into()] })
         .await;
     let own = Rest::new(&scene.central, &["--smart-account", "Example"]);
     let other = Rest::new(&scene.central, &["--smart-account", "Else"]);

@@ -48,7 +48,7 @@ async fn orders_and_closed_accounts_stay_ten_years_after_their_end() {
     let shop = Shop::new();
     shop.add("ends", json!([{"tag": "X", "quantity": 1, "last_day": "2030-12-31"}])).unwrap();
     let add = of_customer(json!({"reference": "stays", "lines": [{"tag": "X", "quantity": 5}]}));
-    shop.ask(json!({"once": {"key": "k", "request": {"order": {"add": add}}}})).unwrap();
+    shop.ask(json!({"keyed": {"key": "k", "request": {"order": {"add": add}}}})).unwrap();
     shop.register().await;
     shop.send(&mut SyncRequest { closing: true, usage: vec![], ..shop.next_request().await });
     // The clock is wrong for a moment.

@@ -201,9 +201,9 @@ async fn a_rollover_without_the_root_key_changes_nothing() {
     }
     // The next attempt replaces the files of an interrupted one.
     std::fs::write(home.join("issuing-ca-2.key"), "half").unwrap();
-    let refused = serve::ask(&home, &AdminRequest::UseIssuing { number: 2 }).await.unwrap_err();
+    let refused = serve::request(&home, &Request::UseIssuing { number: 2 }).await.unwrap_err();
     assert!(refused.to_string().contains("the new keys: "), "{refused}");
-    let refused = serve::ask(&home, &AdminRequest::UseIssuing { number: 3 }).await.unwrap_err();
+    let refused = serve::request(&home, &Request::UseIssuing { number: 3 }).await.unwrap_err();
     assert!(refused.to_string().contains("the next one is 2, not 3"), "{refused}");
     scene.node.synchronize(scene.account, "admin").await.unwrap();
     let key = home.join("root-key.pem");

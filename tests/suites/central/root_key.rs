@@ -187,8 +187,8 @@ async fn a_root_key_without_its_certificate_needs_the_vendor_root() {
     let (own, other) = (path(&central, "own.pem"), path(&central, "other.pem"));
     std::fs::write(&own, root.pem()).unwrap();
     let mail = path(&central, "mail.txt");
-    std::fs::write(&mail, run(&central, "invite Example --virtual-account Lab --long").lines().last().unwrap())
-        .unwrap();
+    let invitation = run(&central, "invite Example --virtual-account Lab").parse().unwrap();
+    std::fs::write(&mail, testkit::invitation::long_form(&invitation, root.der())).unwrap();
     std::fs::write(&other, Central::start().await.root().pem()).unwrap();
     lose(&mut central).await;
 

@@ -25,6 +25,10 @@ pub fn of_customer(mut members: Value) -> Value {
     members
 }
 
+pub fn all_events() -> Value {
+    json!({"event-feed": {"after": 0, "limit": u64::MAX}})
+}
+
 impl Shop {
     /// It is noon of 2030-01-10. The license X is in the catalog.
     pub fn new() -> Self {
@@ -59,20 +63,15 @@ impl Shop {
         _ = self.ask(json!({"readopt": {"server": SERVER}}));
     }
 
-    /// Carries out an [`AdminRequest`] in JSON. Returns the content of the reply.
+    /// Carries out a [`Request`] in JSON. Returns the content of the reply.
     pub fn ask(&self, request: Value) -> Result<Value, String> {
         self.ask_as(&operator(), request)
     }
 
     pub fn ask_as(&self, caller: &Caller, request: Value) -> Result<Value, String> {
-        let reply = self.service.admin(caller, serde_json::from_value(request).unwrap()).map_err(|e| e.to_string())?;
+        let reply =
+            self.service.request(caller, serde_json::from_value(request).unwrap()).map_err(|e| e.to_string())?;
         Ok(json!(reply).as_object().unwrap().values().next().unwrap().clone())
-    }
-
-    /// The same for a [`central::admin::Request`].
-    pub fn request(&self, request: Value) -> Result<Value, String> {
-        let reply = self.service.request(&operator(), serde_json::from_value(request).unwrap());
-        reply.map(|reply| json!(reply)).map_err(|error| error.to_string())
     }
 
     fn order(&self, request: Value) -> Result<OrderReply, String> {
@@ -107,7 +106,7 @@ impl Shop {
     }
 
     pub fn events(&self, kind: &str) -> Vec<Value> {
-        let all = self.ask(json!("events")).unwrap();
+        let all = self.ask(all_events()).unwrap();
         all.as_array().unwrap().iter().filter(|e| e["kind"] == kind).map(|e| e["message"].clone()).collect()
     }
 

@@ -43,19 +43,19 @@ impl Quiet {
         self.ledger.ahead.fetch_add(ms, Ordering::SeqCst);
     }
 
-    fn ask(&self, request: AdminRequest) -> AdminReply {
-        self.service.admin(&operator(), request).unwrap()
+    fn ask(&self, request: Request) -> Reply {
+        self.service.request(&operator(), request).unwrap()
     }
 
     fn status(&self) -> String {
-        match self.ask(AdminRequest::ListServers { closed: false }) {
-            AdminReply::Servers(rows) => rows[0].status.clone(),
+        match self.ask(Request::ListServers { closed: false }) {
+            Reply::Servers(rows) => rows[0].status.clone(),
             other => panic!("{other:?}"),
         }
     }
 
     fn events(&self, kind: &str) -> usize {
-        let AdminReply::Events(events) = self.ask(AdminRequest::Events) else { panic!() };
+        let Reply::EventFeed(events) = self.ask(Request::EventFeed { after: 0, limit: u64::MAX }) else { panic!() };
         events.iter().filter(|event| event.kind == kind).count()
     }
 }
@@ -83,9 +83,7 @@ async fn a_silent_server_is_refused_until_it_is_readopted() {
     assert!(refused.contains("inactive"), "a new account does not help: {refused}");
     assert_eq!(quiet.events("server-silent"), 1);
 
-    let AdminReply::Done(said) = quiet.ask(AdminRequest::Readopt { server: SERVER.into(), copy: None }) else {
-        panic!()
-    };
+    let Reply::Done(said) = quiet.ask(Request::Readopt { server: SERVER.into(), copy: None }) else { panic!() };
     assert!(said.contains("silent server"), "{said}");
     assert_eq!(quiet.status(), "active");
     quiet.exchange(quiet.account).await.unwrap();
@@ -100,15 +98,14 @@ async fn a_silent_server_is_refused_until_it_is_readopted() {
 async fn a_readopted_server_that_stays_silent_is_refused_again() {
     let quiet = Quiet::new().approved().await;
     quiet.pass(100 * Millis::DAY);
-    quiet.ask(AdminRequest::Readopt { server: SERVER.into(), copy: None });
+    quiet.ask(Request::Readopt { server: SERVER.into(), copy: None });
     assert_eq!(quiet.status(), "active");
     quiet.pass(89 * Millis::DAY);
     assert_eq!(quiet.status(), "active");
     quiet.pass(Millis::DAY);
     assert_eq!(quiet.status(), "silent");
-    let nothing = quiet.service.admin(&operator(), AdminRequest::Readopt { server: SERVER.into(), copy: None });
+    let nothing = quiet.service.request(&operator(), Request::Readopt { server: SERVER.into(), copy: None });
     nothing.unwrap();
-    let error =
-        quiet.service.admin(&operator(), AdminRequest::Readopt { server: SERVER.into(), copy: None }).unwrap_err();
+    let error = quiet.service.request(&operator(), Request::Readopt { server: SERVER.into(), copy: None }).unwrap_err();
     assert!(error.to_string().contains("nothing to re-adopt"), "{error}");
 }

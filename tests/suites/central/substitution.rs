@@ -31,12 +31,12 @@ async fn server_and_central_have_the_same_numbers_for_random_hierarchies() {
     for hierarchy in 0..HIERARCHIES {
         // Start with the highest tier, because central requires that the covering license exists.
         for tier in (0..TIERS).rev() {
-            let AdminRequest::Entitle(base) = entitlement(&tag(hierarchy, tier), rng.random_range(0..9)) else {
+            let Request::SetLicense(base) = entitlement(&tag(hierarchy, tier), rng.random_range(0..9)) else {
                 panic!()
             };
             let above =
                 (tier + 1..TIERS).filter(|_| rng.random_range(0..2) == 0).map(|up| tag(hierarchy, up)).collect();
-            scene.central.ask(AdminRequest::Entitle(Entitle { covered_by: Some(above), ..base })).await;
+            scene.central.ask(Request::SetLicense(SetLicense { covered_by: Some(above), ..base })).await;
         }
     }
     scene.node.synchronize(scene.account, "admin").await.unwrap();
@@ -70,7 +70,7 @@ async fn server_and_central_have_the_same_numbers_for_random_hierarchies() {
             });
         }
         scene.node.synchronize(scene.account, "admin").await.unwrap();
-        let AdminReply::Accounts(accounts) = scene.central.ask(AdminRequest::ListAccounts).await else { panic!() };
+        let Reply::Accounts(accounts) = scene.central.ask(Request::ListAccounts).await else { panic!() };
         let row = accounts.iter().find(|a| a.account.as_deref() == Some("TEST")).unwrap();
         let of_central = row.usage.iter().map(|u| (u.tag.clone(), (u.in_use, u.substitution)));
         let of_server = of_server(&scene.ledger.state(), scene.account);

@@ -125,7 +125,7 @@ async fn other_tools_check_events_that_arrive_in_order_through_failures_and_a_ki
 #[test]
 fn new_and_upgraded_secrets_are_stored_only_encrypted() {
     let add = json!({"shop": {"add-webhook": {"name": "billing", "url": "https://127.0.0.1/"}}});
-    let request = json!({"once": {"key": "first", "request": add}});
+    let request = json!({"keyed": {"key": "first", "request": add}});
     let shop = Shop::new();
     let reply = shop.ask(request.clone()).unwrap();
     let secret = &reply["webhook"]["secret"];

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 /// The reply without the names of its variants, or null after a refusal.
 async fn ask(central: &Central, request: Value, path: &str) -> Value {
-    let reply = serve::ask(&central.home(), &serde_json::from_value(request).unwrap()).await;
+    let reply = serve::request(&central.home(), &serde_json::from_value(request).unwrap()).await;
     reply.map_or(Value::Null, |reply| json!(reply).pointer(path).unwrap().clone())
 }
 

@@ -10,13 +10,13 @@ use axum::body::Body;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use central::Service;
-use central::admin::{AdminRequest, Caller, ShopRequest};
+use central::admin::{Caller, Request};
 use central::import::{Import, Reading};
 use client::message::{PATHS, REQUEST_TYP};
 use documents::{
     Der, Digest, FormerKey, Life, NewKeys, Proof, RegistrationRequest, SignedRequest, SyncRequest, Unverified,
 };
-use http::{Request, StatusCode};
+use http::StatusCode;
 use machine::wall_clock;
 use mutate::fuzz;
 use net::Peer;
@@ -51,7 +51,7 @@ fn the_product_port_answers_every_message() {
         "host_name": "h", "product_type": "Router", "software_version": "1", "devices": [{"pid": "P", "sn": "2"}]});
     let send = |body: Vec<u8>, source: u32| {
         let peer = Peer((Ipv4Addr::from_bits(source), 1).into());
-        let request = Request::post(PATHS[0]).extension(peer).body(Body::from(body)).unwrap();
+        let request = http::Request::post(PATHS[0]).extension(peer).body(Body::from(body)).unwrap();
         runtime.block_on(async {
             let answer = router.clone().oneshot(request).await.unwrap();
             let status = answer.status();
@@ -85,12 +85,12 @@ fn central_reads_every_document() {
     let operator = Caller::operator("tester");
     let service = Service::create(&dir.path().join("central"), "Test", None, &operator, wall_clock()).unwrap();
     let virtual_accounts = vec!["V".to_owned()];
-    service.admin(&operator, AdminRequest::CreateAccount { smart_account: "S".into(), virtual_accounts }).unwrap();
+    service.request(&operator, Request::CreateAccount { smart_account: "S".into(), virtual_accounts }).unwrap();
     let (server, account, signer, code) = (key(), key(), key(), RegistrationCode::generate());
     let (id, days) = (code.name(), 1);
     let (smart_account, virtual_account, proof_key) = ("S".to_owned(), "V".to_owned(), Digest(code.key().0));
-    let make = AdminRequest::CreateRegistration { smart_account, virtual_account, id, key: proof_key, days };
-    service.admin(&operator, make).unwrap();
+    let make = Request::CreateRegistration { smart_account, virtual_account, id, key: proof_key, days };
+    service.request(&operator, make).unwrap();
 
     let registration = RegistrationRequest {
         version: documents::VERSION,
@@ -117,6 +117,8 @@ fn central_reads_every_document() {
     let response: documents::RegistrationResponse = Unverified::parse(&answer).unwrap().claims().unwrap();
     let sync = SyncRequest {
         freed_early: Default::default(),
+        shortfalls: Default::default(),
+        advice: Default::default(),
         version: documents::VERSION,
         server: "00ff".into(),
         life: registration.life,
@@ -236,7 +238,7 @@ fn the_readers_take_every_file() {
             let _ = (input::typed::fingerprints(&text), input::secret::spellings(&text), input::name::same(&text, ""));
             assert!(input::text::spellings(&file).len() <= input::text::MAX_SPELLINGS);
             let import = Import { file: Der(file.clone()), reading: Reading::default(), dry_run: true };
-            central.admin(operator, ShopRequest::Import(import).into()).unwrap();
+            central.request(operator, Request::Import(import)).unwrap();
         };
         (kept, Box::new(read))
     });

@@ -6,7 +6,7 @@ mod workbooks;
 
 use backup::{Backup, CentralBackup};
 use central::Service;
-use central::admin::{Caller, ShopRequest};
+use central::admin::{Caller, Request};
 use central::import::{Import, Reading};
 use documents::{Der, Unverified};
 use fixtures::memory::{Counting, peak_of};
@@ -101,7 +101,7 @@ fn order_sheets_are_rejected_within_the_cap() {
     {
         let response = capped(&filled(start, part, documents::MAX_DOCUMENT_BYTES), |text| {
             let import = Import { file: Der(text.into()), reading: Reading::default(), dry_run: true };
-            central.admin(&operator, ShopRequest::Import(import).into()).unwrap()
+            central.request(&operator, Request::Import(import)).unwrap()
         });
         assert!(format!("{response:?}").contains(cause), "{response:?}");
     }

@@ -59,11 +59,13 @@ fn it_continues_after_any_failure_and_leaves_no_duplicates() {
     site.refuses(PRIMARY, &format!("{invitation} --account a/b"), "must not");
     assert_eq!(site.records(PRIMARY), [0, 0, 0]);
 
-    let long = text(&site.json(CENTRAL, "licraft central invite Corp --long"), "invitation");
+    let introduction = site.run(CENTRAL, "curl --fail --insecure --silent https://[::1]:9444/v1/introduction");
+    let documents::Introduction { root, .. } = serde_json::from_str(&introduction).unwrap();
     site.kill(central);
     site.refuses(PRIMARY, &invitation, &format!("central at https://{NAME}:9444 failed"));
     assert_eq!(site.records(PRIMARY), [0, 0, 0]);
-    let wrong_code = changed(&long, |it| it.code = pki::registration::RegistrationCode::generate());
+    // With the root at hand, the server adds the account before it finds central missing.
+    let wrong_code = testkit::invitation::long_form(&wrong_code.parse().unwrap(), &root.0);
     for _ in 0..2 {
         site.refuses(PRIMARY, &wrong_code, &format!("central at https://{NAME}:9444 failed"));
     }

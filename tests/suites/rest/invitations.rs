@@ -11,7 +11,7 @@ fn only_an_administrator_adds_a_vendor_and_an_operator_repeats_the_call() {
     let root = pki::ca::Authority::self_signed("Acme Vendor Root", 1, license::Millis(1 << 40)).unwrap();
     let vendor = VendorString::new("https://central.invalid", root.cert_der());
     let invitation = Invitation::new(vendor, pki::registration::RegistrationCode::generate(), "Corp A/S", "Lab");
-    let body = json!({ "invitation": invitation.short().to_string(), "offline": true });
+    let body = json!({ "invitation": invitation.to_string(), "offline": true });
     let token = |role| api.token(&["--server", "--role", role]);
     let (administrator, operator) = (token("system-administrator"), token("system-operator"));
     for denied in [&token("read-only"), &api.token(&["--account", "TEST"]), &operator] {

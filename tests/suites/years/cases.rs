@@ -3,7 +3,7 @@
 use super::rig::{Product, Rig, counts, purchase};
 use super::{DAY, HOUR, SECOND, START};
 use agent::{Call, Event, Status};
-use central::admin::{AdminRequest, ChangeOrder, Grace, NewLine, OrderRequest, PolicyChange, RenewOrder, SetLicense};
+use central::admin::{ChangeOrder, Grace, NewLine, OrderAction, PolicyChange, RenewOrder, Request, SetLicense};
 use license::{Command, OverUse};
 
 const CAD: &str = "CAD";
@@ -26,7 +26,7 @@ impl Rig {
     fn set_policy(&self, policy: PolicyChange) {
         let (smart_account, virtual_account, tag) = ("Example".into(), "Site".into(), CAD.into());
         let change = SetLicense { smart_account, virtual_account, tag, policy, ..SetLicense::default() };
-        self.ask(AdminRequest::SetLicense(change));
+        self.ask(Request::SetLicense(change));
         self.synchronize();
     }
 
@@ -107,7 +107,7 @@ fn without_a_grace_the_newest_seat_ends_at_its_next_renewal() {
         for n in [2, 0, 1] {
             assert_eq!(rig.request(&mut products[n]).count(CAD), 1);
         }
-        rig.order(OrderRequest::Change("seats".into(), ChangeOrder { quantity: Some(2), ..ChangeOrder::default() }));
+        rig.order(OrderAction::Change("seats".into(), ChangeOrder { quantity: Some(2), ..ChangeOrder::default() }));
         rig.synchronize();
         rig.go_to(rig.now() + 200 * SECOND);
         for n in order {
@@ -188,7 +188,7 @@ fn nothing_is_held_back_for_a_product_that_has_missed_a_renewal_and_stopped() {
     let mut rig = Rig::new();
     rig.sell("first", 1, Some(14), strict());
     let silent = rig.holder(&[]);
-    rig.order(OrderRequest::Renew("first".into(), RenewOrder { days: Some(365), ..RenewOrder::default() }));
+    rig.order(OrderAction::Renew("first".into(), RenewOrder { days: Some(365), ..RenewOrder::default() }));
     rig.synchronize();
     rig.go_to(START + 15 * DAY);
     rig.ledger.must(Command::RemoveInstance { instance: silent.id });

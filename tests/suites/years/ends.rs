@@ -3,7 +3,7 @@
 use super::rig::{Product, Rig, counts, purchase, time};
 use super::{DAY, HOUR, START};
 use agent::{Call, DenialCause};
-use central::admin::{Booking, CancelOrder, Day, NewLine, OrderAction, OrderRequest};
+use central::admin::{Booking, CancelOrder, Day, NewLine, OrderAction};
 use license::{AlertKind, Command, Millis, Severity};
 use serde_json::{Value, json};
 use std::sync::Arc;
@@ -271,7 +271,7 @@ fn a_sale_does_not_add_to_what_was_cancelled_on_its_day() {
     let line = NewLine { tag: "SEAT".into(), quantity: 5, days: Some(30), ..NewLine::default() };
     rig.order(purchase("first", vec![line.clone()]));
     rig.on_day(3);
-    rig.order(OrderRequest::Cancel("first".into(), CancelOrder::default()));
+    rig.order(OrderAction::Cancel("first".into(), CancelOrder::default()));
     rig.tick();
     rig.order(purchase("second", vec![line]));
     rig.synchronize();

@@ -3,7 +3,7 @@
 use super::rig::{Product, Rig, counts, purchase, time};
 use super::{DAY, HOUR, START};
 use agent::Call;
-use central::admin::{CancelOrder, Grace, NewLine, OrderRequest, PolicyChange, RenewOrder};
+use central::admin::{CancelOrder, Grace, NewLine, OrderAction, PolicyChange, RenewOrder};
 use license::OverUse;
 
 fn line(tag: &str, quantity: u64, days: Option<u64>, grace: u64) -> NewLine {
@@ -72,7 +72,7 @@ fn of_two_cancellations_that_arrive_together_the_one_that_caused_the_shortage_co
     let mut product = rig.taking("PRO", 3);
     for (day, reference) in [(5, "first"), (8, "second")] {
         rig.go_to(START + day * DAY);
-        rig.order(OrderRequest::Cancel(reference.into(), CancelOrder::default()));
+        rig.order(OrderAction::Cancel(reference.into(), CancelOrder::default()));
     }
     rig.go_to(START + 9 * DAY);
     rig.synchronize();
@@ -85,7 +85,7 @@ fn a_renewed_term_does_not_prolong_the_grace_period_of_another() {
     let mut rig = Rig::new();
     rig.deliver("monthly", line("PRO", 1, Some(30), 20));
     rig.deliver("ending", line("BASE", 1, Some(20), 20));
-    rig.order(OrderRequest::Renew("monthly".into(), RenewOrder { days: Some(60), ..RenewOrder::default() }));
+    rig.order(OrderAction::Renew("monthly".into(), RenewOrder { days: Some(60), ..RenewOrder::default() }));
     rig.go_to(START + 35 * DAY);
     rig.deliver("more", line("PRO", 1, None, 20));
     let [_, last] = [2, 1].map(|count| rig.taking("BASE", count));

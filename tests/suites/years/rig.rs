@@ -5,9 +5,7 @@ use agent::message::{Answer, AnswerBody, PATHS, SignedAnswer};
 use agent::{Action, AgentError, Call, Core, Event, LicenseCount, Now, RootPin, Setup, Status};
 use axum::body::{Body, to_bytes};
 use central::Service;
-use central::admin::{
-    AccountRow, AddOrder, AdminReply, AdminRequest, Booking, Caller, NewLine, OrderRequest, ShopReply, ShopRequest,
-};
+use central::admin::{AccountRow, AddOrder, Booking, Caller, NewLine, OrderAction, Reply, Request};
 use ledger::{Ledger, MemoryLedger};
 use license::{
     AccountId, AccountRequest, Changes, Command, DATA_VERSION, InstanceId, LicenseId, Millis, Outcome, Record, Rights,
@@ -59,9 +57,15 @@ pub fn time(text: &str) -> u64 {
     text.parse::<jiff::Timestamp>().unwrap().as_millisecond().unsigned_abs()
 }
 
-pub fn purchase(reference: &str, lines: Vec<NewLine>) -> OrderRequest {
+pub fn purchase(reference: &str, lines: Vec<NewLine>) -> OrderAction {
     let (smart_account, virtual_account) = ("Example".into(), "Site".into());
-    OrderRequest::Add(AddOrder { smart_account, virtual_account, reference: Some(reference.into()), lines })
+    OrderAction::Add(AddOrder {
+        smart_account,
+        virtual_account,
+        virtual_account_id: None,
+        reference: Some(reference.into()),
+        lines,
+    })
 }
 
 impl Rig {
@@ -118,15 +122,12 @@ impl Rig {
     }
 
     fn register_account(&self) {
-        self.ask(AdminRequest::CreateAccount {
-            smart_account: "Example".into(),
-            virtual_accounts: vec!["Site".into()],
-        });
+        self.ask(Request::CreateAccount { smart_account: "Example".into(), virtual_accounts: vec!["Site".into()] });
         let error = self.runtime.block_on(self.upstream.approve_account(self.account, "admin")).unwrap_err();
         assert!(matches!(error, UpstreamError::NoCentral), "{error}");
         self.central.answer(&self.upstream.registration_request(self.account).unwrap()).unwrap_err();
-        let AdminReply::Registrations(rows) = self.ask(AdminRequest::ListRegistrations) else { panic!() };
-        self.ask(AdminRequest::ApproveRegistration { id: rows[0].id.clone() });
+        let Reply::Registrations(rows) = self.ask(Request::ListRegistrations) else { panic!() };
+        self.ask(Request::ApproveRegistration { id: rows[0].id.clone() });
         self.synchronize();
     }
 
@@ -158,13 +159,13 @@ impl Rig {
         }
     }
 
-    pub fn ask(&self, request: AdminRequest) -> AdminReply {
-        self.central.admin(&Caller::operator("shop"), request).unwrap()
+    pub fn ask(&self, request: Request) -> Reply {
+        self.central.request(&Caller::operator("shop"), request).unwrap()
     }
 
     /// Returns whether central took it as a repeat.
     pub fn order(&self, request: impl Into<Booking>) -> bool {
-        let AdminReply::Order(reply) = self.ask(request.into().into()) else { panic!() };
+        let Reply::Order(reply) = self.ask(Request::Book(request.into())) else { panic!() };
         reply.repeated
     }
 
@@ -176,12 +177,12 @@ impl Rig {
     pub fn rename(&mut self) {
         let name = format!("Example {} A/S", self.now());
         let smart_account = std::mem::replace(&mut self.customer, name.clone());
-        self.ask(AdminRequest::RenameAccount { smart_account, name });
+        self.ask(Request::RenameAccount { smart_account, name });
     }
 
     pub fn back_up(&self) -> PathBuf {
         let to = self.dir.path().join(self.now().to_string());
-        self.ask(AdminRequest::BackUp { to: to.clone() });
+        self.ask(Request::BackUp { to: to.clone() });
         to
     }
 
@@ -191,10 +192,10 @@ impl Rig {
 
     /// The vendor releases the account by mistake, and gives the customer a new code.
     pub fn reconnect(&self) {
-        self.ask(AdminRequest::Release { server: "01".repeat(16), account: "TEST".into() });
+        self.ask(Request::Release { server: "01".repeat(16), account: "TEST".into() });
         let request =
-            ShopRequest::AddCode { smart_account: self.customer.clone(), virtual_account: "Site".into(), days: 1 };
-        let AdminReply::Shop(ShopReply::Code { code, .. }) = self.ask(request.into()) else { panic!() };
+            Request::AddCode { smart_account: self.customer.clone(), virtual_account: "Site".into(), days: 1 };
+        let Reply::Code { code, .. } = self.ask(request) else { panic!() };
         self.ledger.must(Command::ReconnectAccount {
             account: self.account,
             smart_account: self.customer.clone(),
@@ -204,7 +205,7 @@ impl Rig {
     }
 
     pub fn at_central(&self) -> AccountRow {
-        let AdminReply::Accounts(mut rows) = self.ask(AdminRequest::ListAccounts) else { panic!() };
+        let Reply::Accounts(mut rows) = self.ask(Request::ListAccounts) else { panic!() };
         rows.remove(0)
     }
 

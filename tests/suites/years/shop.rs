@@ -6,8 +6,8 @@ use super::orders::Line;
 use super::subscriptions::Stop;
 use super::{DAY, NEVER, SECOND, START, day};
 use central::admin::{
-    AddOrder, Booking, CancelOrder, ChangeOrder, Day, Grace, NewLine, OperateRequest, OrderAction, OrderRequest,
-    PolicyChange, RenewOrder, RenewSubscription, Renewal, SubscriptionAction,
+    AddOrder, Booking, CancelOrder, ChangeOrder, Day, Grace, NewLine, OrderAction, PolicyChange, RenewOrder,
+    RenewSubscription, Request, SubscriptionAction,
 };
 use license::{Millis, OverUse};
 use rand::RngExt;
@@ -92,9 +92,10 @@ impl Life {
             });
         }
         let smart_account = self.rig.customer.clone();
-        self.send(OrderRequest::Add(AddOrder {
+        self.send(OrderAction::Add(AddOrder {
             smart_account,
             virtual_account: "Site".into(),
+            virtual_account_id: None,
             reference: Some(order),
             lines,
         }));
@@ -122,7 +123,7 @@ impl Life {
         self.rig.restore(&backup);
         assert!(!self.rig.order(self.sent.last().unwrap().clone()));
         self.model.lines.last_mut().unwrap().series = self.new_series(OPEN);
-        self.rig.ask(OperateRequest::Resume.into());
+        self.rig.ask(Request::ResumeServers);
         self.synchronize();
     }
 
@@ -142,15 +143,19 @@ impl Life {
         self.did(if start < now { "late renewal" } else { "renewal" }, what);
         if self.random.random_bool(0.5) {
             self.model.count("subscription renewal", true);
-            let mut renewal = RenewSubscription::default();
-            renewal.event = self.event(old.series);
-            (renewal.first_day, renewal.last_day, renewal.quantity) = (first_day, last_day(end), quantity);
+            let event = self.event(old.series);
+            let renewal = RenewSubscription {
+                event,
+                first_day,
+                last_day: last_day(end),
+                quantity,
+                ..RenewSubscription::default()
+            };
             self.send_event(old.series, SubscriptionAction::Renew(renewal));
         } else {
             let (reference, line) = (Some(order.clone()), Some(old.number));
-            let mut renewal =
-                Renewal::from(RenewOrder { reference, line, last_day: last_day(end), quantity, days: None });
-            renewal.first_day = first_day;
+            let renewal =
+                RenewOrder { reference, line, first_day, last_day: last_day(end), quantity, ..RenewOrder::default() };
             self.send(OrderAction::Renew(old.order.clone(), renewal));
         }
         self.model.lines[index].renewed = true;
@@ -178,12 +183,12 @@ impl Life {
         let what = format!("{quantity} {} #{} {}..{}", old.tag, old.series, day(time), day(old.end));
         if quantity == 0 {
             self.did("refund", what);
-            self.send(OrderRequest::Cancel(old.order.clone(), CancelOrder { reference, line, from }));
+            self.send(OrderAction::Cancel(old.order.clone(), CancelOrder { reference, line, from }));
             self.model.lines[index] = Line { end: time, cancelled: true, ..old };
         } else {
             self.did(if quantity > old.at(time) { "raise" } else { "reduction" }, what);
             let change = ChangeOrder { reference, line, quantity: Some(quantity), from, last_day: None };
-            self.send(OrderRequest::Change(old.order, change));
+            self.send(OrderAction::Change(old.order, change));
             let time = self.model.start_of_change(&self.model.lines[index], time, quantity);
             self.model.lines[index].quantities.push((time, quantity));
         }

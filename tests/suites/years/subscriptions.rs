@@ -17,11 +17,11 @@ pub enum Stop {
 
 impl Stop {
     fn action(self, event: SubscriptionEvent) -> SubscriptionAction {
-        let mut cancellation = CancelSubscription::default();
-        cancellation.event = event;
         match self {
-            Self::Suspension => SubscriptionAction::Suspend(cancellation.event),
-            Self::Cancellation => SubscriptionAction::Cancel(cancellation),
+            Self::Suspension => SubscriptionAction::Suspend(event),
+            Self::Cancellation => {
+                SubscriptionAction::Cancel(CancelSubscription { event, ..CancelSubscription::default() })
+            }
         }
     }
 }
@@ -36,9 +36,11 @@ impl Life {
     }
 
     pub fn event(&self, series: u64) -> SubscriptionEvent {
-        let mut event = SubscriptionEvent::default();
-        (event.reference, event.line) = (Some(self.reference()), Some(self.first_line(series).number));
-        event
+        SubscriptionEvent {
+            reference: Some(self.reference()),
+            event_time: None,
+            line: Some(self.first_line(series).number),
+        }
     }
 
     pub fn send_event(&mut self, series: u64, action: SubscriptionAction) {
@@ -56,8 +58,12 @@ impl Life {
         let Some(Line { series, tag, .. }) = self.subscription(time) else { return };
         self.model.count("change during a suspension", self.stopped.contains_key(&series));
         self.did("subscription change", format!("{quantity} {tag} #{series} from {}", day(time)));
-        let mut change = ChangeSubscription::default();
-        (change.event, change.quantity, change.from) = (self.event(series), Some(quantity), from.map(Day::start));
+        let change = ChangeSubscription {
+            event: self.event(series),
+            quantity: Some(quantity),
+            from: from.map(Day::start),
+            ..ChangeSubscription::default()
+        };
         self.send_event(series, SubscriptionAction::Change(change));
         let terms = self.model.lines.iter().filter(|line| line.series == series);
         let starts: Vec<_> = terms.map(|line| self.model.start_of_change(line, time, quantity)).collect();

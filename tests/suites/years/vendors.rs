@@ -9,7 +9,7 @@ use super::model::TAGS;
 use super::rig::{Rig, counts, purchase};
 use agent::Call;
 use central::Service;
-use central::admin::{AdminReply, AdminRequest, Caller, NewLine, ShopReply, ShopRequest};
+use central::admin::{Caller, NewLine, Reply, Request};
 use license::{Account, AccountId, AccountRequest, Command, Outcome, Settings, State, VendorId};
 use pki::jws::Jws;
 use rand::rngs::StdRng;
@@ -76,12 +76,10 @@ impl Rival {
             Service::create(&rig.dir.path().join("rival"), "Rival", None, &operator, rig.ledger.clock()).unwrap();
         let (vendor, root) = add_vendor(rig, &central);
         let customer =
-            AdminRequest::CreateAccount { smart_account: "Example".into(), virtual_accounts: vec!["Site".into()] };
-        central.admin(&operator, customer).unwrap();
-        let code = ShopRequest::AddCode { smart_account: "Example".into(), virtual_account: "Site".into(), days: 1 };
-        let Ok(AdminReply::Shop(ShopReply::Code { code, .. })) = central.admin(&operator, code.into()) else {
-            panic!()
-        };
+            Request::CreateAccount { smart_account: "Example".into(), virtual_accounts: vec!["Site".into()] };
+        central.request(&operator, customer).unwrap();
+        let code = Request::AddCode { smart_account: "Example".into(), virtual_account: "Site".into(), days: 1 };
+        let Ok(Reply::Code { code, .. }) = central.request(&operator, code) else { panic!() };
         let request = AccountRequest {
             name: ACCOUNT.into(),
             smart_account: "Example".into(),
@@ -126,7 +124,7 @@ impl Rival {
         // More than the first vendor ever sells.
         let quantity = self.random.random_range(100..200);
         let line = NewLine { tag: tag.into(), name: Some(tag.into()), quantity, ..NewLine::default() };
-        self.ask(central::admin::Booking::from(purchase(&rig.now().to_string(), vec![line])).into());
+        self.ask(Request::Book(purchase(&rig.now().to_string(), vec![line]).into()));
         *self.sold.entry(tag).or_default() += quantity;
         self.synchronize(rig);
         let mut product = rig.install(PLACE, &[]);
@@ -137,13 +135,13 @@ impl Rival {
         let state = rig.state();
         let pools = || state.pools(rig.places[PLACE]).map(|pool| (&*state.license(pool.license).unwrap().tag, pool));
         assert_eq!(pools().map(|(tag, pool)| (tag, pool.purchased)).collect::<BTreeMap<_, _>>(), self.sold);
-        let AdminReply::Accounts(rows) = self.ask(AdminRequest::ListAccounts) else { panic!() };
+        let Reply::Accounts(rows) = self.ask(Request::ListAccounts) else { panic!() };
         let told: BTreeMap<_, _> = rows[0].usage.iter().map(|usage| (&*usage.tag, usage.in_use)).collect();
         assert_eq!(told, pools().map(|(tag, pool)| (tag, pool.in_use)).filter(|(_, count)| *count > 0).collect());
     }
 
-    fn ask(&self, request: AdminRequest) -> AdminReply {
-        self.central.admin(&Caller::operator("shop"), request).unwrap()
+    fn ask(&self, request: Request) -> Reply {
+        self.central.request(&Caller::operator("shop"), request).unwrap()
     }
 
     /// Before each genuine response, the first vendor tries the same one with its own signature.

@@ -9,6 +9,7 @@ pub mod cluster;
 pub mod demo;
 pub mod disk;
 pub mod driver;
+pub mod invitation;
 pub mod lab;
 pub mod manual;
 pub mod mount;

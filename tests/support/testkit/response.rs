@@ -18,6 +18,11 @@ pub fn forged_response(account: &str) -> String {
         certificate: Vec::new(),
         ca_chain: Vec::new(),
         time: 0,
+        owner: None,
+        term_ends: Default::default(),
+        lost_after: None,
+        attestation: None,
+        location: None,
     };
     let key = SigningKey::generate(Algorithm::EdDsa).unwrap();
     String::from_utf8(sign::<SyncResponse>(&text(&body), &key, Header::default()).unwrap()).unwrap()

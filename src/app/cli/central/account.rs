@@ -4,10 +4,8 @@ use super::super::error::CliError;
 use super::super::output::Format;
 use super::super::terminal::Yes;
 use super::print::{accounts, done};
-use super::{ask, ask_any, details, send, unexpected};
-use central::admin::{
-    AdminReply, AdminRequest, CustomerDetails, CustomerKey, CustomerRequest, Destination, OfflineTerms,
-};
+use super::{ask, details, unexpected};
+use central::admin::{CustomerDetails, CustomerKey, Destination, OfflineTerms, Reply, Request};
 use clap::{ArgGroup, Subcommand};
 use std::path::Path;
 
@@ -133,15 +131,12 @@ struct DetailArgs {
 
 impl From<DetailArgs> for CustomerDetails {
     fn from(args: DetailArgs) -> Self {
-        let mut details = Self::default();
-        details.external_id = args.external_id;
-        details.contact = args.contact;
-        details
+        Self { external_id: args.external_id, contact: args.contact }
     }
 }
 
 async fn list(dir: &Path, format: Format) -> Result<(), CliError> {
-    let AdminReply::Accounts(rows) = ask(dir, AdminRequest::ListAccounts).await? else { return Err(unexpected()) };
+    let Reply::Accounts(rows) = ask(dir, Request::ListAccounts).await? else { return Err(unexpected()) };
     let ids = rows.iter().filter(|_| format == Format::Json).map(|row| row.smart_account_id);
     let mut details = details(dir, ids).await?;
     details.resize(rows.len(), CustomerDetails::default());
@@ -152,47 +147,37 @@ async fn list(dir: &Path, format: Format) -> Result<(), CliError> {
 pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError> {
     let request = match args.verb {
         Verb::Create { smart_account, virtual_accounts, details: DetailArgs { external_id: None, contact: None } } => {
-            AdminRequest::CreateAccount { smart_account, virtual_accounts }
+            Request::CreateAccount { smart_account, virtual_accounts }
         }
         Verb::Create { smart_account: name, virtual_accounts, details } => {
             let made: String = virtual_accounts.iter().map(|va| format!(", virtual account {name}/{va}")).collect();
             let sentence = format!("Created smart account {name}{made}.");
-            send(dir, CustomerRequest::Add { name, virtual_accounts, details: details.into() }.into()).await?;
-            return done(format, AdminReply::Done(sentence));
+            ask(dir, Request::AddCustomer { name, virtual_accounts, details: details.into() }).await?;
+            return done(format, Reply::Done(sentence));
         }
         Verb::Set { smart_account, details, .. } => {
-            let request = CustomerRequest::SetDetails(CustomerKey::Name(smart_account), details.into());
-            return done(format, ask_any(dir, request.into()).await?);
+            Request::SetDetails(CustomerKey::Name(smart_account), details.into())
         }
         Verb::Move { smart_account, virtual_account, to, name, yes } => {
             yes.confirm(&format!("Move {smart_account}/{virtual_account} to {to}, with its server and orders?"))?;
-            let mut destination = Destination::default();
-            destination.to = to;
-            destination.name = name;
-            let request = CustomerRequest::Move { smart_account, virtual_account, destination };
-            return done(format, ask_any(dir, request.into()).await?);
+            Request::MoveSite { smart_account, virtual_account, destination: Destination { to, name } }
         }
         Verb::Offline { smart_account, virtual_account, days, permanent_proof } => {
-            let mut terms = OfflineTerms::default();
-            terms.days = days;
-            terms.permanent_proof = permanent_proof;
-            AdminRequest::SetOfflineTerms { smart_account, virtual_account, terms }
+            Request::SetOfflineTerms { smart_account, virtual_account, terms: OfflineTerms { days, permanent_proof } }
         }
         Verb::List => return list(dir, format).await,
         Verb::Show { smart_account } => return super::overview::show(dir, smart_account, format).await,
-        Verb::Rename { smart_account, virtual_account: None, name } => {
-            AdminRequest::RenameAccount { smart_account, name }
-        }
+        Verb::Rename { smart_account, virtual_account: None, name } => Request::RenameAccount { smart_account, name },
         Verb::Rename { smart_account, virtual_account: Some(virtual_account), name } => {
-            AdminRequest::RenameVirtualAccount { smart_account, virtual_account, name }
+            Request::RenameVirtualAccount { smart_account, virtual_account, name }
         }
         Verb::Delete { smart_account, virtual_account: None, yes } => {
             yes.confirm(&format!("Delete smart account {smart_account}?"))?;
-            AdminRequest::DeleteAccount { smart_account }
+            Request::DeleteAccount { smart_account }
         }
         Verb::Delete { smart_account, virtual_account: Some(virtual_account), yes } => {
             yes.confirm(&format!("Delete virtual account {smart_account}/{virtual_account}?"))?;
-            AdminRequest::DeleteVirtualAccount { smart_account, virtual_account }
+            Request::DeleteVirtualAccount { smart_account, virtual_account }
         }
     };
     done(format, ask(dir, request).await?)

@@ -4,7 +4,7 @@ use super::super::audit_file::{Exported, broken, holds, verify_file};
 use super::super::error::CliError;
 use super::super::output::Format;
 use super::{ask, unexpected};
-use central::admin::{AdminReply, AdminRequest};
+use central::admin::{Reply, Request};
 use clap::Subcommand;
 use proto::admin::AuditEntry;
 use std::path::{Path, PathBuf};
@@ -46,12 +46,12 @@ enum Verb {
 pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError> {
     match args.verb {
         Verb::Verify { file: Some(file) } => verify_file(&file, format),
-        Verb::Verify { file: None } => match ask(dir, AdminRequest::VerifyAudit).await? {
-            AdminReply::AuditVerdict { first, last, head, fault: 0, .. } => {
+        Verb::Verify { file: None } => match ask(dir, Request::VerifyAudit).await? {
+            Reply::AuditVerdict { first, last, head, fault: 0, .. } => {
                 holds(format, first, last, &head.to_string());
                 Ok(())
             }
-            AdminReply::AuditVerdict { fault, why, .. } => Err(broken(fault, &why)),
+            Reply::AuditVerdict { fault, why, .. } => Err(broken(fault, &why)),
             _ => Err(unexpected()),
         },
         Verb::Export { file, after } => export(dir, file, after, format).await,
@@ -61,7 +61,7 @@ pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError>
 async fn export(dir: &Path, file: Option<PathBuf>, mut after: u64, format: Format) -> Result<(), CliError> {
     let mut file = Exported::create(file)?;
     loop {
-        let AdminReply::Audit(entries) = ask(dir, AdminRequest::Audit { after }).await? else {
+        let Reply::Audit(entries) = ask(dir, Request::Audit { after }).await? else {
             return Err(unexpected());
         };
         let Some(last) = entries.last() else { break };

@@ -6,7 +6,7 @@ use super::super::output::Format;
 use super::print::done;
 use super::{ask, caller, failed, nobody_serves, open, serve_failed};
 use backup::CentralBackup;
-use central::admin::{AdminReply, AdminRequest};
+use central::admin::{Reply, Request};
 use central::{CentralError, StoreError, serve};
 use std::path::{Path, PathBuf};
 
@@ -34,7 +34,7 @@ pub async fn run(dir: &Path, args: &Args, format: Format) -> Result<(), CliError
     } else {
         central::write_copy(receive(dir, &to).await?, &to).map_err(|error| failed(&error))?
     };
-    done(format, AdminReply::Done(message))
+    done(format, Reply::Done(message))
 }
 
 async fn save_file(dir: &Path, file: &Path, passphrase: &PassphraseFile) -> Result<String, CliError> {
@@ -76,7 +76,7 @@ async fn receive(dir: &Path, destination: &Path) -> Result<CentralBackup, CliErr
 async fn receive_from_older_release(dir: &Path) -> Result<CentralBackup, CliError> {
     let cannot = |error: std::io::Error| CliError::failed("the copy cannot be fetched").because(error.to_string());
     let copy = std::path::absolute(dir).map_err(cannot)?.join(format!("copy-{:032x}", pki::random::u128()));
-    let written = ask(dir, AdminRequest::BackUp { to: copy.clone() }).await;
+    let written = ask(dir, Request::BackUp { to: copy.clone() }).await;
     let backup = written.and_then(|_| central::read_copy(&copy).map_err(|error| failed(&error)));
     if copy.exists() {
         std::fs::remove_dir_all(&copy).map_err(cannot)?;

@@ -4,9 +4,9 @@ use super::super::error::CliError;
 use super::super::output::{Format, put};
 use super::super::terminal::Yes;
 use super::print::for_people;
-use super::{ask_any, invite, unexpected};
+use super::{ask, invite, unexpected};
 use crate::cli::console::errln;
-use central::admin::{AdminReply, Booking, Day, InvitationRequest, Invited, Moment, OrderAction, OrderReply, Request};
+use central::admin::{Booking, Day, Invited, Moment, OrderAction, OrderReply, Reply, Request};
 use std::path::Path;
 
 #[derive(clap::Args, Debug)]
@@ -82,15 +82,15 @@ impl Sending {
         booking.options.is_final = finality.is_final;
         if let Some(question) = question.filter(|_| !self.dry_run) {
             booking.options.dry_run = true;
-            let preview = ask_order(dir, booking.clone().into()).await?;
+            let preview = ask_order(dir, Request::Book(booking.clone())).await?;
             self.yes.confirm(&format!("{}\n{question}", preview_text(&preview)))?;
             booking.options.quote = preview.quote.map(|quote| quote.id);
         }
         booking.options.dry_run = self.dry_run;
         let may_invite = booking.may_invite();
-        let reply = ask_order(dir, booking.into()).await?;
-        let invited = match InvitationRequest::of_sale(&reply.order) {
-            Some(request) if may_invite => invite::ask(dir, request).await?,
+        let reply = ask_order(dir, Request::Book(booking)).await?;
+        let invited = match Request::invitation_of_sale(&reply.order) {
+            Some(request) if may_invite => invite::invitation(dir, request).await?,
             _ => None,
         };
         let warnings: Vec<_> = warnings(&reply).collect();
@@ -124,8 +124,8 @@ fn preview_text(reply: &OrderReply) -> String {
 }
 
 pub async fn ask_order(dir: &Path, request: Request) -> Result<OrderReply, CliError> {
-    match ask_any(dir, request).await? {
-        AdminReply::Order(reply) => Ok(*reply),
+    match ask(dir, request).await? {
+        Reply::Order(reply) => Ok(*reply),
         _ => Err(unexpected()),
     }
 }

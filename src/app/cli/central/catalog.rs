@@ -5,10 +5,8 @@ use super::super::output::{Format, Row, cell, print_list, print_one, put, text_o
 use super::super::terminal::Yes;
 use super::entitle::LicenseArgs;
 use super::print::{done, for_people, policy};
-use super::{ask, release_date, sales, unexpected};
-use central::admin::{
-    AdminRequest, CatalogRow, Exception, Reach, SalesReply, SalesRequest, SetCatalog, rules_in_words,
-};
+use super::{ask, release_date, unexpected};
+use central::admin::{CatalogRow, Exception, Reach, Reply, Request, SetCatalog, rules_in_words};
 use clap::Subcommand;
 use serde_json::json;
 use std::path::Path;
@@ -76,25 +74,25 @@ struct SetArgs {
 pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError> {
     let request = match args.verb {
         Verb::List => {
-            let SalesReply::Catalog(all) = sales(dir, SalesRequest::Catalog).await? else { return Err(unexpected()) };
+            let Reply::Catalog(all) = ask(dir, Request::Catalog).await? else { return Err(unexpected()) };
             print_list(format, "licenses", &all.into_iter().map(row).collect::<Vec<_>>());
             return Ok(());
         }
         Verb::Set(args) => return set(dir, *args, format).await,
         Verb::Remove { tag, yes } => {
             yes.confirm(&format!("Remove {tag} from the catalog?"))?;
-            SalesRequest::RemoveFromCatalog { tag }
+            Request::RemoveFromCatalog { tag }
         }
         Verb::Follow { tag, smart_account, virtual_account, yes } => {
             yes.confirm(&format!("Remove the exceptions of {smart_account}/{virtual_account} for {tag}?"))?;
-            SalesRequest::FollowCatalog { smart_account, virtual_account, tag }
+            Request::FollowCatalog { smart_account, virtual_account, tag }
         }
     };
-    done(format, ask(dir, AdminRequest::Sales(request)).await?)
+    done(format, ask(dir, request).await?)
 }
 
 async fn reach(dir: &Path, asked: SetCatalog) -> Result<Reach, CliError> {
-    let SalesReply::Reach(reach) = sales(dir, SalesRequest::SetCatalog(asked)).await? else { return Err(unexpected()) };
+    let Reply::Reach(reach) = ask(dir, Request::SetCatalog(asked)).await? else { return Err(unexpected()) };
     Ok(reach)
 }
 

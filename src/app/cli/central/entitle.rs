@@ -6,7 +6,7 @@ use super::ask;
 use super::booking::{first_day, last_day};
 use super::print::done;
 use super::release_date::{self, ReleaseDate};
-use central::admin::{AdminRequest, Day, Grace, PolicyChange, SetLicense, attribute};
+use central::admin::{Day, Grace, PolicyChange, Request, SetLicense, attribute};
 use clap::builder::{EnumValueParser, PossibleValue, TypedValueParser};
 use clap::parser::ValueSource;
 use clap::{Arg, Command, ValueEnum};
@@ -220,5 +220,5 @@ pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError>
     };
     let owner = Some((&*asked.smart_account, &*asked.virtual_account));
     release_date::add_to(&mut asked.policy, args.rules.release_date, dir, (owner, &asked.tag)).await?;
-    done(format, ask(dir, AdminRequest::SetLicense(asked)).await?)
+    done(format, ask(dir, Request::SetLicense(asked)).await?)
 }

@@ -7,10 +7,8 @@ use super::super::output::{Format, Row, cell, print_json, print_list, print_one,
 use super::super::terminal::Yes;
 use super::invite::SiteArgs;
 use super::print::done;
-use super::{ask_any, send, unexpected};
-use central::admin::{
-    AdminReply, ClusterAccess, EndedTenant, Hosting, HostingRequest, Reply, Site, StopHosting, Undelivered,
-};
+use super::{ask, unexpected};
+use central::admin::{ClusterAccess, EndedTenant, Hosting, Reply, Request, Site, StopHosting, Undelivered};
 use clap::Subcommand;
 use license::Millis;
 use serde_json::{Value, json};
@@ -96,7 +94,7 @@ pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError>
         Verb::Add(site) => return add(dir, site, format).await,
         Verb::Stop(StopArgs { customer: Some(customer), virtual_account, force, yes, .. }) => {
             yes.confirm(&format!("Stop hosting {customer}? {DELETES}"))?;
-            HostingRequest::Stop(StopHosting::new(Site::named(customer, virtual_account), force))
+            Request::StopHosting(StopHosting::new(Site::named(customer, virtual_account), force))
         }
         Verb::Stop(StopArgs { days, yes, .. }) => return stop_ended(dir, days.unwrap_or(0), &yes, format).await,
         Verb::Show => {
@@ -105,18 +103,18 @@ pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError>
         }
         Verb::Set { endpoint, identity, cluster_ca } => {
             let read = |file: &Path| files::read(file, input::pem::MAX_FILE, input::pem::or_text);
-            HostingRequest::Set(ClusterAccess::new(&endpoint, read(&identity)?, read(&cluster_ca)?))
+            Request::SetHosting(ClusterAccess::new(&endpoint, read(&identity)?, read(&cluster_ca)?))
         }
         Verb::Remove { yes } => {
             yes.confirm("Remove the hosting cluster? Sales then reach it only with its daily synchronization.")?;
-            HostingRequest::Remove
+            Request::RemoveHosting
         }
     };
-    done(format, ask_any(dir, request.into()).await?)
+    done(format, ask(dir, request).await?)
 }
 
 async fn add(dir: &Path, site: SiteArgs, format: Format) -> Result<(), CliError> {
-    let Reply::Hosted(hosted) = send(dir, HostingRequest::Add(site.into()).into()).await? else {
+    let Reply::Hosted(hosted) = ask(dir, Request::Host(site.into())).await? else {
         return Err(unexpected());
     };
     if format == Format::Table {
@@ -137,12 +135,12 @@ async fn add(dir: &Path, site: SiteArgs, format: Format) -> Result<(), CliError>
 }
 
 async fn stop_ended(dir: &Path, days: u32, yes: &Yes, format: Format) -> Result<(), CliError> {
-    let Reply::Ended(mut ended) = send(dir, HostingRequest::Ended.into()).await? else { return Err(unexpected()) };
+    let Reply::Ended(mut ended) = ask(dir, Request::EndedTenants).await? else { return Err(unexpected()) };
     let now = machine::wall_clock()();
     ended.retain(|tenant| tenant.ended.plus(u64::from(days) * Millis::DAY) <= now);
     if ended.is_empty() {
         let since = if days == 0 { String::new() } else { format!(" at least {} ago", counted(days, "day", "days")) };
-        return done(format, AdminReply::Done(format!("No hosted customer's licenses have ended{since}.")));
+        return done(format, Reply::Done(format!("No hosted customer's licenses have ended{since}.")));
     }
     for tenant in &ended {
         errln!("{}/{} ended on {}.", tenant.smart_account, tenant.virtual_account, tenant.ended.day());
@@ -153,7 +151,7 @@ async fn stop_ended(dir: &Path, days: u32, yes: &Yes, format: Format) -> Result<
     for EndedTenant { smart_account, virtual_account, .. } in ended {
         // It is not forced, so a customer who has just bought stays.
         let request = StopHosting::new(Site::named(smart_account.clone(), Some(virtual_account.clone())), false);
-        if let Err(error) = ask_any(dir, HostingRequest::Stop(request).into()).await {
+        if let Err(error) = ask(dir, Request::StopHosting(request)).await {
             errln!("{smart_account}/{virtual_account} is still hosted: {}", error.what);
             failures += 1;
         }
@@ -164,11 +162,11 @@ async fn stop_ended(dir: &Path, days: u32, yes: &Yes, format: Format) -> Result<
     if failures > 0 {
         return Err(CliError::failed("not all accounts were deleted").hint("fix the causes, and repeat this command"));
     }
-    done(format, AdminReply::Done(format!("Stopped hosting {all}. Central keeps the customers and their orders.")))
+    done(format, Reply::Done(format!("Stopped hosting {all}. Central keeps the customers and their orders.")))
 }
 
 async fn state(dir: &Path) -> Result<Hosting, CliError> {
-    let Reply::Hosting(hosting) = send(dir, HostingRequest::Show.into()).await? else { return Err(unexpected()) };
+    let Reply::Hosting(hosting) = ask(dir, Request::ShowHosting).await? else { return Err(unexpected()) };
     Ok(hosting)
 }
 

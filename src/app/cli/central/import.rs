@@ -5,7 +5,7 @@ use super::super::output::{Format, Row, cell, print_json, print_list, put};
 use super::super::terminal::{self, Yes};
 use super::{ask, unexpected};
 use crate::cli::console::errln;
-use central::admin::{AdminReply, ShopReply, ShopRequest};
+use central::admin::{Reply, Request};
 use central::import::{Import, MAX_FILE, PreviewRow, Question, Reading, Report};
 use documents::Der;
 use heck::ToLowerCamelCase;
@@ -104,8 +104,8 @@ pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError>
 }
 
 async fn send(dir: &Path, import: &Import) -> Result<Report, CliError> {
-    match ask(dir, ShopRequest::Import(import.clone()).into()).await? {
-        AdminReply::Shop(ShopReply::Import(report)) => Ok(*report),
+    match ask(dir, Request::Import(import.clone())).await? {
+        Reply::Import(report) => Ok(*report),
         _ => Err(unexpected()),
     }
 }

@@ -3,8 +3,8 @@
 use super::super::console::errln;
 use super::super::error::CliError;
 use super::super::output::{Format, Row, cell, print_one, put, time};
-use super::{send, unexpected};
-use central::admin::{INVITATION_DAYS, InvitationRequest, Invited, NewInvitation, Reply, Site};
+use super::{ask, unexpected};
+use central::admin::{INVITATION_DAYS, Invited, NewInvitation, Reply, Request, Site};
 use documents::Invitation;
 use std::path::Path;
 
@@ -22,9 +22,6 @@ pub struct Args {
     /// Number of days the invitation is valid, up to 365.
     #[arg(long, value_name = "DAYS", default_value_t = INVITATION_DAYS)]
     days: u64,
-    /// Include the whole vendor root, for a server with release 0.6.0. It reports a short invitation as incomplete.
-    #[arg(long)]
-    long: bool,
 }
 
 #[derive(clap::Args, Debug)]
@@ -43,14 +40,8 @@ impl From<SiteArgs> for Site {
 }
 
 pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError> {
-    let mut new = NewInvitation::default();
-    new.site = args.site.into();
-    new.days = Some(args.days);
-    let mut invited = ask(dir, InvitationRequest::Create(new)).await?.ok_or_else(unexpected)?;
-    // An older central has only the long form.
-    if args.long && !invited.long_invitation.is_empty() {
-        invited.invitation.clone_from(&invited.long_invitation);
-    }
+    let new = NewInvitation { site: args.site.into(), days: Some(args.days) };
+    let invited = invitation(dir, Request::Invite(new)).await?.ok_or_else(unexpected)?;
     invited.warning.iter().for_each(|warning| errln!("Warning: {warning}"));
     if format == Format::Table {
         put(&text(&invited));
@@ -68,8 +59,8 @@ pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError>
     Ok(())
 }
 
-pub async fn ask(dir: &Path, request: InvitationRequest) -> Result<Option<Invited>, CliError> {
-    let Reply::Invitation(invited) = send(dir, request.into()).await? else { return Err(unexpected()) };
+pub async fn invitation(dir: &Path, request: Request) -> Result<Option<Invited>, CliError> {
+    let Reply::Invitation(invited) = ask(dir, request).await? else { return Err(unexpected()) };
     Ok(invited)
 }
 

@@ -6,7 +6,7 @@ use super::super::terminal::Yes;
 use super::print::done;
 use super::{ask, unexpected};
 use central::Keys;
-use central::admin::{AdminReply, AdminRequest, IssuingRow};
+use central::admin::{IssuingRow, Reply, Request};
 use clap::Subcommand;
 use machine::wall_clock;
 use std::path::{Path, PathBuf};
@@ -40,7 +40,7 @@ enum Verb {
 }
 
 pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError> {
-    let AdminReply::Issuing(now) = ask(dir, AdminRequest::ShowIssuing).await? else { return Err(unexpected()) };
+    let Reply::Issuing(now) = ask(dir, Request::ShowIssuing).await? else { return Err(unexpected()) };
     match args.verb {
         Verb::Show => {
             print_one(format, &row(now));
@@ -58,7 +58,7 @@ pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError>
             yes.confirm(&format!("Use issuing CA {number} instead of issuing CA {}?", now.number))?;
             let made = Keys::issue(dir, &root, number, &now.vendor, wall_clock()());
             made.map_err(|e| CliError::failed("the new issuing CA could not be created").because(e.to_string()))?;
-            done(format, ask(dir, AdminRequest::UseIssuing { number }).await?)
+            done(format, ask(dir, Request::UseIssuing { number }).await?)
         }
     }
 }

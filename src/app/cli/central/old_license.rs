@@ -6,7 +6,7 @@ use super::super::output::Format;
 use super::ask;
 use super::entitle::PolicyArgs;
 use super::print::{done, list};
-use central::admin::{AdminReply, AdminRequest, Day, SetOldLicense};
+use central::admin::{Day, Reply, Request, SetOldLicense};
 use documents::Digest;
 use std::path::{Path, PathBuf};
 
@@ -68,7 +68,7 @@ async fn known_as(dir: &Path, old: &Old) -> Result<Digest, CliError> {
     if old.others.is_empty() {
         return Ok(old.hash);
     }
-    let AdminReply::OldLicenses(all) = ask(dir, AdminRequest::OldLicenses).await? else {
+    let Reply::OldLicenses(all) = ask(dir, Request::OldLicenses).await? else {
         return Err(super::unexpected());
     };
     let mut hashes = std::iter::once(&old.hash).chain(&old.others);
@@ -76,7 +76,7 @@ async fn known_as(dir: &Path, old: &Old) -> Result<Digest, CliError> {
 }
 
 pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError> {
-    let Verb::Set(args) = args.verb else { return list(format, ask(dir, AdminRequest::OldLicenses).await?) };
+    let Verb::Set(args) = args.verb else { return list(format, ask(dir, Request::OldLicenses).await?) };
     let SetArgs {
         serial,
         file,
@@ -105,5 +105,5 @@ pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError>
         export_controlled,
         policy: policy.into(),
     };
-    done(format, ask(dir, AdminRequest::SetOldLicense(asked)).await?)
+    done(format, ask(dir, Request::SetOldLicense(asked)).await?)
 }

@@ -4,7 +4,7 @@ use super::super::error::CliError;
 use super::super::output::Format;
 use super::ask;
 use super::print::{done, list};
-use central::admin::OperateRequest;
+use central::admin::Request;
 use std::path::Path;
 
 /// Show and change the settings of central: daily backups, SSO and LDAP login, and outgoing connections.
@@ -37,11 +37,11 @@ enum Verb {
 
 pub async fn settings(dir: &Path, args: SettingsArgs, format: Format) -> Result<(), CliError> {
     match args.verb {
-        Verb::Get { key } => list(format, ask(dir, OperateRequest::Settings { key }.into()).await?),
+        Verb::Get { key } => list(format, ask(dir, Request::Settings { key }).await?),
         Verb::Set { key, value } => {
             let value = super::super::settings::given(&key, value)?;
             let asked = vec![(key.clone(), value)];
-            done(format, ask(dir, OperateRequest::SetSettings(asked).into()).await?)?;
+            done(format, ask(dir, Request::SetSettings(asked)).await?)?;
             super::super::settings::note_dependent_secret(&key);
             Ok(())
         }

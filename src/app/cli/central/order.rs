@@ -10,8 +10,8 @@ use super::print::{list, with_details};
 use super::{ask, details, unexpected};
 use crate::cli::console::errln;
 use central::admin::{
-    AddOrder, AdminReply, AdminRequest, CancelOrder, ChangeOrder, Day, FindOrders, Holding, Invited, LineRow, Moment,
-    NewLine, OrderAction, OrderEvent, OrderReply, OrderRow, RenewOrder, Renewal, RenewalRules, Sale, tag_and_quantity,
+    AddOrder, CancelOrder, ChangeOrder, Day, FindOrders, Holding, Invited, LineRow, Moment, NewLine, OrderAction,
+    OrderEvent, OrderReply, OrderRow, RenewOrder, RenewalRules, Reply, Request, tag_and_quantity,
 };
 use clap::{ArgGroup, Subcommand};
 use serde_json::{Value, json};
@@ -205,6 +205,8 @@ impl AddArgs {
             first_day: self.first_day.map(Moment::first_day),
             last_day: end.last_day,
             days: end.days,
+            months: end.months,
+            years: end.years,
             billing: self.billing.map(Into::into),
             export_controlled: self.rules.export_controlled(),
             covered_by: self.rules.covered_by(),
@@ -224,12 +226,8 @@ impl AddArgs {
             lines.push(line);
         }
         let (smart_account, virtual_account) = (self.smart_account, self.virtual_account);
-        let mut sale =
-            Sale::from(AddOrder { smart_account, virtual_account, reference: self.sending.reference.clone(), lines });
-        for line in &mut sale.lines {
-            line.months = end.months;
-            line.years = end.years;
-        }
+        let reference = self.sending.reference.clone();
+        let sale = AddOrder { smart_account, virtual_account, virtual_account_id: None, reference, lines };
         Ok((OrderAction::Add(sale), self.sending))
     }
 }
@@ -240,12 +238,9 @@ pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError>
         Verb::Add(args) => args.order(dir).await?,
         Verb::Renew { of: Target { order, line, sending }, end, first_day, quantity, rules } => {
             let End { last_day, days, months, years } = end.after(first_day);
-            let mut renewal =
-                Renewal::from(RenewOrder { reference: sending.reference.clone(), line, last_day, days, quantity });
-            renewal.first_day = first_day.map(Moment::first_day);
-            renewal.months = months;
-            renewal.years = years;
-            renewal.rules = rules;
+            let reference = sending.reference.clone();
+            let first_day = first_day.map(Moment::first_day);
+            let renewal = RenewOrder { reference, line, last_day, days, quantity, first_day, months, years, rules };
             (OrderAction::Renew(order, renewal), sending)
         }
         Verb::Change { of: Target { order, line, sending }, quantity, from, last_day, finality: chosen } => {
@@ -258,13 +253,13 @@ pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError>
             (OrderAction::Cancel(order, CancelOrder { reference: sending.reference.clone(), line, from }), sending)
         }
         Verb::Show { order } => {
-            show(format, ask_order(dir, AdminRequest::ShowOrder { order }.into()).await?, None);
+            show(format, ask_order(dir, Request::ShowOrder { order }).await?, None);
             return Ok(());
         }
         Verb::Book { filter, before } => return book(dir, filter, before, format).await,
         Verb::Changes(filter) => {
             let Filter { smart_account, virtual_account, license: tag, limit } = filter;
-            return list(format, ask(dir, AdminRequest::Orders { smart_account, virtual_account, tag, limit }).await?);
+            return list(format, ask(dir, Request::Orders { smart_account, virtual_account, tag, limit }).await?);
         }
     };
     let question = matches!(action, OrderAction::Cancel(..)).then_some("Cancel these licenses?");
@@ -274,7 +269,7 @@ pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError>
 async fn book(dir: &Path, filter: Filter, before: Option<String>, format: Format) -> Result<(), CliError> {
     let Filter { smart_account, virtual_account, license, limit } = filter;
     let wanted = FindOrders { smart_account, virtual_account, license, before, limit: Some(limit + 1) };
-    let AdminReply::OrderBook(mut orders) = ask(dir, AdminRequest::OrderBook(wanted)).await? else {
+    let Reply::OrderBook(mut orders) = ask(dir, Request::OrderBook(wanted)).await? else {
         return Err(unexpected());
     };
     let more = orders.len() as u64 > limit && orders.pop().is_some();

@@ -4,8 +4,8 @@ use super::super::error::CliError;
 use super::super::output::{Format, Row, cell, print_list, print_one, put, text_or_none, time};
 use super::catalog::exception_row;
 use super::print::{account_rows, registration_row, server_row, with_details};
-use super::{details, sales, unexpected};
-use central::admin::{Customer, Ending, Happening, OverUsed, RENEWAL_DAYS, SalesReply, SalesRequest, Unmet};
+use super::{ask, details, unexpected};
+use central::admin::{Customer, Ending, Happening, OverUsed, RENEWAL_DAYS, Reply, Request, Unmet};
 use serde_json::json;
 use std::path::Path;
 
@@ -46,15 +46,15 @@ fn print_lists(format: Format, mut all: Row, lists: Vec<(&'static str, &str, Vec
 }
 
 pub async fn customer(dir: &Path, name: &str) -> Result<Customer, CliError> {
-    match sales(dir, SalesRequest::Customer { smart_account: name.to_owned() }).await? {
-        SalesReply::Customer(found) => Ok(*found),
+    match ask(dir, Request::ShowPlainCustomer { smart_account: name.to_owned() }).await? {
+        Reply::PlainCustomer(found) => Ok(*found),
         _ => Err(unexpected()),
     }
 }
 
 pub async fn show(dir: &Path, smart_account: String, format: Format) -> Result<(), CliError> {
     let found = customer(dir, &smart_account).await?;
-    let SalesReply::History(history) = sales(dir, SalesRequest::History { smart_account }).await? else {
+    let Reply::History(history) = ask(dir, Request::CustomerHistory { smart_account }).await? else {
         return Err(unexpected());
     };
     let happening = |one: Happening| {
@@ -83,7 +83,7 @@ pub async fn show(dir: &Path, smart_account: String, format: Format) -> Result<(
 }
 
 pub async fn renewals(dir: &Path, RenewalsArgs { days }: RenewalsArgs, format: Format) -> Result<(), CliError> {
-    let SalesReply::Renewals(due) = sales(dir, SalesRequest::Renewals { days }).await? else {
+    let Reply::Renewals(due) = ask(dir, Request::Renewals { days }).await? else {
         return Err(unexpected());
     };
     let license = |[smart, va, tag, name]: [String; 4]| {

@@ -4,7 +4,7 @@ use super::super::error::CliError;
 use super::super::output::{Format, Row, cell, print_list, print_one, put, text_or_none, time};
 use super::unexpected;
 use central::admin::{
-    AccountRow, AdminReply, CustomerDetails, Day, Event, MeterSum, OldLicense, Order, QuantityFrom, RegistrationRow,
+    AccountRow, CentralEvent, CustomerDetails, Day, MeterSum, OldLicense, Order, QuantityFrom, RegistrationRow, Reply,
     ServerRow, SettingRow, TokenRow, UserRow,
 };
 use documents::LicenseTerms;
@@ -14,8 +14,8 @@ use serde_json::{Value, json};
 /// JSON and the plain format keep the released word for overage.
 pub use web::words::rules as for_people;
 
-pub fn done(format: Format, reply: AdminReply) -> Result<(), CliError> {
-    let AdminReply::Done(sentence) = reply else { return Err(unexpected()) };
+pub fn done(format: Format, reply: Reply) -> Result<(), CliError> {
+    let Reply::Done(sentence) = reply else { return Err(unexpected()) };
     match format {
         Format::Json => print_one(format, &Row::new().with("done", cell(sentence))),
         Format::Table => put(&(for_people(&sentence) + "\n")),
@@ -24,19 +24,19 @@ pub fn done(format: Format, reply: AdminReply) -> Result<(), CliError> {
     Ok(())
 }
 
-pub fn list(format: Format, reply: AdminReply) -> Result<(), CliError> {
+pub fn list(format: Format, reply: Reply) -> Result<(), CliError> {
     match reply {
-        AdminReply::Registrations(rows) => {
+        Reply::Registrations(rows) => {
             print_list(format, "registrations", &rows.into_iter().map(registration_row).collect::<Vec<_>>());
         }
-        AdminReply::Servers(rows) => {
+        Reply::Servers(rows) => {
             let rows: Vec<Row> = rows.into_iter().map(server_row).collect();
             print_list(format, "servers", &rows);
         }
-        AdminReply::Orders(orders) => {
+        Reply::Orders(orders) => {
             print_list(format, "changes", &orders.into_iter().map(order_row).collect::<Vec<_>>());
         }
-        AdminReply::Metered(sums) => {
+        Reply::Metered(sums) => {
             let row = |sum: MeterSum| {
                 Row::new()
                     .with("smartAccount", cell(sum.smart_account))
@@ -49,7 +49,7 @@ pub fn list(format: Format, reply: AdminReply) -> Result<(), CliError> {
             };
             print_list(format, "usage records", &sums.into_iter().map(row).collect::<Vec<_>>());
         }
-        AdminReply::OldLicenses(all) => {
+        Reply::OldLicenses(all) => {
             let row = |old: &OldLicense| {
                 Row::new()
                     .with("oldLicense", cell(old.description.as_str()))
@@ -61,7 +61,7 @@ pub fn list(format: Format, reply: AdminReply) -> Result<(), CliError> {
             };
             print_list(format, "legacy licenses", &all.iter().map(row).collect::<Vec<_>>());
         }
-        AdminReply::Users(users) => {
+        Reply::Users(users) => {
             let row = |user: UserRow| {
                 Row::new()
                     .with("user", cell(user.name))
@@ -71,7 +71,7 @@ pub fn list(format: Format, reply: AdminReply) -> Result<(), CliError> {
             };
             print_list(format, "users", &users.into_iter().map(row).collect::<Vec<_>>());
         }
-        AdminReply::Settings(all) => {
+        Reply::Settings(all) => {
             let row = |one: SettingRow| {
                 Row::new()
                     .with("key", cell(one.key))
@@ -80,7 +80,7 @@ pub fn list(format: Format, reply: AdminReply) -> Result<(), CliError> {
             };
             print_list(format, "settings", &all.into_iter().map(row).collect::<Vec<_>>());
         }
-        AdminReply::Tokens(tokens) => {
+        Reply::Tokens(tokens) => {
             let row = |token: TokenRow| {
                 let scope = if token.billing { "customers and orders" } else { "everything" };
                 Row::new()
@@ -93,17 +93,7 @@ pub fn list(format: Format, reply: AdminReply) -> Result<(), CliError> {
             };
             print_list(format, "tokens", &tokens.into_iter().map(row).collect::<Vec<_>>());
         }
-        AdminReply::Done(_)
-        | AdminReply::Accounts(_)
-        | AdminReply::Events(_)
-        | AdminReply::Sales(_)
-        | AdminReply::Shop(_)
-        | AdminReply::Order(_)
-        | AdminReply::OrderBook(_)
-        | AdminReply::Document(_)
-        | AdminReply::Audit(_)
-        | AdminReply::AuditVerdict { .. }
-        | AdminReply::Issuing(_) => return Err(unexpected()),
+        _ => return Err(unexpected()),
     }
     Ok(())
 }
@@ -125,8 +115,7 @@ pub fn accounts(format: Format, rows: Vec<AccountRow>, details: &[CustomerDetail
     print_list(format, "smart accounts", &rows.collect::<Vec<_>>());
 }
 
-pub fn event_row(event: Event) -> Row {
-    let e = event.record;
+pub fn event_row(e: CentralEvent) -> Row {
     let row = Row::new()
         .with("time", time(e.at.0))
         .with("event", cell(e.kind))
@@ -139,7 +128,7 @@ pub fn event_row(event: Event) -> Row {
         .json_only("order", cell(e.order))
         .json_only("smartAccountId", cell(e.smart_account_id))
         .json_only("virtualAccountId", cell(e.virtual_account_id));
-    with_details(row, &event.details)
+    with_details(row, &e.details)
 }
 
 /// One row for each license, or one row for an account without licenses.

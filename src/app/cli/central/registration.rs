@@ -5,7 +5,7 @@ use super::super::output::Format;
 use super::super::terminal::Yes;
 use super::ask;
 use super::print::{done, list};
-use central::admin::AdminRequest;
+use central::admin::Request;
 use clap::Subcommand;
 use std::path::Path;
 
@@ -47,17 +47,17 @@ enum Verb {
 
 pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError> {
     match args.verb {
-        Verb::List => list(format, ask(dir, AdminRequest::ListRegistrations).await?),
+        Verb::List => list(format, ask(dir, Request::ListRegistrations).await?),
         Verb::Approve { id, yes } => {
             yes.confirm(&format!(
                 "Approve this request only if the customer's server shows the ID {id}, because that server gets the \
                  licenses. Continue?"
             ))?;
-            done(format, ask(dir, AdminRequest::ApproveRegistration { id }).await?)
+            done(format, ask(dir, Request::ApproveRegistration { id }).await?)
         }
         Verb::Revoke { id, yes } => {
             yes.confirm(&format!("Revoke {id}?"))?;
-            done(format, ask(dir, AdminRequest::RevokeRegistration { id }).await?)
+            done(format, ask(dir, Request::RevokeRegistration { id }).await?)
         }
     }
 }

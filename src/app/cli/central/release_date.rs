@@ -3,10 +3,8 @@
 
 use super::super::error::CliError;
 use super::overview::customer;
-use super::{sales, unexpected};
-use central::admin::{
-    Attributes, PolicyChange, SalesReply, SalesRequest, requires_release_date, set_release_date_required,
-};
+use super::{ask, unexpected};
+use central::admin::{Attributes, PolicyChange, Reply, Request, requires_release_date, set_release_date_required};
 use license::Policy;
 use std::path::Path;
 
@@ -52,6 +50,6 @@ async fn present_attributes(dir: &Path, owner: Owner<'_>, tag: &str) -> Result<A
             return Ok(own.policy.attributes);
         }
     }
-    let SalesReply::Catalog(all) = sales(dir, SalesRequest::Catalog).await? else { return Err(unexpected()) };
+    let Reply::Catalog(all) = ask(dir, Request::Catalog).await? else { return Err(unexpected()) };
     Ok(all.into_iter().find(|listed| listed.tag == tag).map(|listed| listed.policy.attributes).unwrap_or_default())
 }

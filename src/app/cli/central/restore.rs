@@ -7,7 +7,7 @@ use super::super::output::Format;
 use super::print::done;
 use super::{DEFAULT_DIR, caller, failed};
 use backup::CentralBackup;
-use central::admin::AdminReply;
+use central::admin::Reply;
 use central::{RootKeyError, Service};
 use machine::wall_clock;
 use pki::ca::Authority;
@@ -63,7 +63,7 @@ pub fn run(dir: &Path, args: &Args, format: Format) -> Result<(), CliError> {
          3. Run `licraft central server resume{option}`. Until then, servers keep the licenses that they have.",
         dir.display()
     );
-    done(format, AdminReply::Done(message))
+    done(format, Reply::Done(message))
 }
 
 fn unusable(file: &Path, why: &impl ToString) -> CliError {

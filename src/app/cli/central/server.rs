@@ -4,8 +4,8 @@ use super::super::error::CliError;
 use super::super::output::{Format, print_list};
 use super::super::terminal::Yes;
 use super::print::{done, event_row, list};
-use super::{ask, send, unexpected};
-use central::admin::{AdminReply, AdminRequest, OperateRequest, Reply, Request, ServerRow};
+use super::{ask, unexpected};
+use central::admin::{Reply, Request, ServerRow};
 use clap::Subcommand;
 use std::path::Path;
 
@@ -79,42 +79,42 @@ enum Verb {
 
 pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError> {
     match args.verb {
-        Verb::List { closed } => list(format, ask(dir, AdminRequest::ListServers { closed }).await?),
+        Verb::List { closed } => list(format, ask(dir, Request::ListServers { closed }).await?),
         Verb::Events => {
-            let Reply::EventFeed(events) = send(dir, Request::EventFeed { after: 0, limit: u64::MAX }).await? else {
+            let Reply::EventFeed(events) = ask(dir, Request::EventFeed { after: 0, limit: u64::MAX }).await? else {
                 return Err(unexpected());
             };
             print_list(format, "events", &events.into_iter().map(event_row).collect::<Vec<_>>());
             Ok(())
         }
         Verb::Readopt { server, copy, yes } => {
-            let AdminReply::Servers(rows) = ask(dir, AdminRequest::ListServers { closed: true }).await? else {
+            let Reply::Servers(rows) = ask(dir, Request::ListServers { closed: true }).await? else {
                 return Err(CliError::failed("central did not list its servers"));
             };
             let stakes = rows.into_iter().find(|row| row.server == server).and_then(|row| row.contested);
             let which = copy.as_ref().map_or_else(String::new, |copy| format!(", copy {copy}"));
             yes.confirm(&[stakes.unwrap_or_default(), format!("Re-adopt server {server}{which}?")].join("\n"))?;
-            done(format, ask(dir, AdminRequest::Readopt { server, copy }).await?)
+            done(format, ask(dir, Request::Readopt { server, copy }).await?)
         }
         Verb::Resume { yes } => {
             yes.confirm(
                 "Enter all orders and conversions since the backup first. Servers lose the licenses of any that are \
                  missing, and the customer's transfers of those licenses are discarded permanently. Continue?",
             )?;
-            done(format, ask(dir, OperateRequest::Resume.into()).await?)
+            done(format, ask(dir, Request::ResumeServers).await?)
         }
         Verb::Revoke { server, yes } => {
-            let AdminReply::Servers(mut rows) = ask(dir, AdminRequest::ListServers { closed: false }).await? else {
+            let Reply::Servers(mut rows) = ask(dir, Request::ListServers { closed: false }).await? else {
                 return Err(unexpected());
             };
             rows.retain(|row| row.server == server);
             let warning = ServerRow::revocation_warning(&rows).map_or_else(String::new, |text| format!(" {text}"));
             yes.confirm(&format!("Central will refuse server {server} permanently.{warning} Continue?"))?;
-            done(format, ask(dir, AdminRequest::Revoke { server }).await?)
+            done(format, ask(dir, Request::Revoke { server }).await?)
         }
         Verb::Release { server, account, yes } => {
             yes.confirm(&format!("Release the virtual account of account {account} on server {server}?"))?;
-            done(format, ask(dir, AdminRequest::Release { server, account }).await?)
+            done(format, ask(dir, Request::Release { server, account }).await?)
         }
     }
 }

@@ -5,8 +5,8 @@ use super::super::error::CliError;
 use super::super::files;
 use super::super::output::put;
 use super::service::{has_service, start_service};
-use super::{DEFAULT_DIR, ServeArgs, ask, ask_any, caller, failed, nobody_serves, open, send, serve, unexpected};
-use central::admin::{AdminReply, AdminRequest, OperateRequest, PUBLIC_HOST, Reply, Request};
+use super::{DEFAULT_DIR, ServeArgs, ask, caller, failed, nobody_serves, open, serve, unexpected};
+use central::admin::{PUBLIC_HOST, Reply, Request};
 use central::{CentralError, DEFAULT_PORT, Keys, PublicHost, Service, StoreError};
 use std::net::{Ipv6Addr, SocketAddr};
 use std::path::{Path, PathBuf};
@@ -47,7 +47,7 @@ pub async fn run(dir: &Path, args: Args) -> Result<(), CliError> {
         Err(error) => return Err(failed(&error)),
     }
     let public_host = vec![(PUBLIC_HOST.key.to_owned(), args.host.to_string())];
-    ask(dir, OperateRequest::SetSettings(public_host).into()).await?;
+    ask(dir, Request::SetSettings(public_host)).await?;
     if dir == Path::new(DEFAULT_DIR) && args.listen.is_none() && has_service() {
         start_service(dir).await?;
     } else if nobody_serves(dir) {
@@ -81,13 +81,13 @@ fn create(dir: &Path, args: &Args) -> Result<(), CliError> {
 }
 
 pub async fn public_url(dir: &Path) -> Result<String, CliError> {
-    let AdminReply::Done(url) = ask_any(dir, Request::PublicUrl).await? else { return Err(unexpected()) };
+    let Reply::Done(url) = ask(dir, Request::PublicUrl).await? else { return Err(unexpected()) };
     Ok(url)
 }
 
 /// The lines after the banner.
 pub async fn next_steps(dir: &Path) -> Result<String, CliError> {
-    let warnings = match send(dir, Request::Warnings).await {
+    let warnings = match ask(dir, Request::Warnings).await {
         Ok(Reply::Warnings(warnings)) => warnings,
         Ok(_) => return Err(unexpected()),
         // Central runs, so the command has succeeded.
@@ -99,7 +99,7 @@ pub async fn next_steps(dir: &Path) -> Result<String, CliError> {
 
 /// How to get the first login, if the web UI has no operator yet. Otherwise it is empty.
 async fn first_login(dir: &Path) -> Result<String, CliError> {
-    let AdminReply::Users(users) = ask(dir, AdminRequest::ListUsers).await? else { return Err(unexpected()) };
+    let Reply::Users(users) = ask(dir, Request::ListUsers).await? else { return Err(unexpected()) };
     if users.iter().any(|user| user.smart_account.is_none()) {
         return Ok(String::new());
     }

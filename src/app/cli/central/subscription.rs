@@ -7,7 +7,7 @@ use super::booking::{End, Finality, Sending, ask_order, last_day};
 use super::invite::with_invitation;
 use super::order::{holdings, line_rows, whole};
 use super::print::for_people;
-use super::{send, unexpected};
+use super::{ask, unexpected};
 use central::admin::{
     CancelSubscription, ChangeSubscription, Day, Invited, LineStatus, Moment, OrderAction, OrderReply,
     RenewSubscription, RenewalRules, Reply, Request, Subscription, SubscriptionAction, SubscriptionEvent,
@@ -171,15 +171,18 @@ impl StateArgs {
             }
             _ => None,
         };
-        let items = self.item.into_iter().map(|(tag, quantity)| SubscriptionItem::new(tag, quantity));
-        let mut state = SubscriptionState::new(self.status, items.collect());
-        state.customer = self.customer;
-        state.customer_name = self.customer_name;
-        state.virtual_account = self.virtual_account;
-        state.paid_until = self.paid_until;
-        state.perpetual = self.perpetual;
-        state.ends = self.ends;
-        state.event_time = self.event_time.map(Moment::start);
+        let items = self.item.into_iter().map(|(tag, quantity)| SubscriptionItem { tag, quantity });
+        let state = SubscriptionState {
+            customer: self.customer,
+            customer_name: self.customer_name,
+            virtual_account: self.virtual_account,
+            items: items.collect(),
+            status: self.status,
+            paid_until: self.paid_until,
+            perpetual: self.perpetual,
+            ends: self.ends,
+            event_time: self.event_time.map(Moment::start),
+        };
         let sending = Sending { reference: None, yes: self.yes, dry_run: self.dry_run, ordered_on: None };
         let action = OrderAction::Set(self.subscription, state);
         sending.send(dir, (action, Finality::default()), question, format, show).await
@@ -215,11 +218,11 @@ struct When {
 
 impl Target {
     fn event(&self) -> SubscriptionEvent {
-        let mut event = SubscriptionEvent::default();
-        event.reference.clone_from(&self.sending.reference);
-        event.event_time = self.event_time.map(Moment::start);
-        event.line = self.line;
-        event
+        SubscriptionEvent {
+            reference: self.sending.reference.clone(),
+            event_time: self.event_time.map(Moment::start),
+            line: self.line,
+        }
     }
 }
 
@@ -232,33 +235,29 @@ pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError>
             return Ok(());
         }
         Verb::Renew { of, end, first_day, quantity, rules } => {
-            let end = end.after(first_day);
-            let mut request = RenewSubscription::default();
-            request.event = of.event();
-            request.first_day = first_day.map(Moment::first_day);
-            request.last_day = end.last_day;
-            request.days = end.days;
-            request.months = end.months;
-            request.years = end.years;
-            request.quantity = quantity;
-            request.rules = rules;
+            let End { last_day, days, months, years } = end.after(first_day);
+            let first_day = first_day.map(Moment::first_day);
+            let request =
+                RenewSubscription { event: of.event(), first_day, last_day, days, months, years, quantity, rules };
             (SubscriptionAction::Renew(request), None, of)
         }
         Verb::Change { of, quantity, license, when } => {
-            let mut request = ChangeSubscription::default();
-            request.event = of.event();
-            request.quantity = quantity;
-            request.tag = license;
-            request.from = when.from.map(Moment::start);
-            request.at_term_end = when.at_term_end;
+            let request = ChangeSubscription {
+                event: of.event(),
+                quantity,
+                tag: license,
+                from: when.from.map(Moment::start),
+                at_term_end: when.at_term_end,
+            };
             finality = when.finality;
             (SubscriptionAction::Change(request), None, of)
         }
         Verb::Cancel { of, when } => {
-            let mut request = CancelSubscription::default();
-            request.event = of.event();
-            request.from = when.from.map(Moment::start);
-            request.at_term_end = when.at_term_end;
+            let request = CancelSubscription {
+                event: of.event(),
+                from: when.from.map(Moment::start),
+                at_term_end: when.at_term_end,
+            };
             finality = when.finality;
             (SubscriptionAction::Cancel(request), Some("Cancel this subscription?"), of)
         }
@@ -275,7 +274,7 @@ pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError>
 
 /// The rows of all subscriptions, or of those of one customer.
 pub async fn list(dir: &Path, customer: Option<String>) -> Result<Vec<Row>, CliError> {
-    let Reply::Subscriptions(all) = send(dir, Request::Subscriptions { customer }).await? else {
+    let Reply::Subscriptions(all) = ask(dir, Request::Subscriptions { customer }).await? else {
         return Err(unexpected());
     };
     Ok(all.into_iter().map(row).collect())

@@ -5,7 +5,7 @@ use super::super::output::{Format, Row, cell, print_one, put};
 use super::super::terminal::Yes;
 use super::print::{done, list};
 use super::{ask, unexpected};
-use central::admin::{AdminReply, AdminRequest};
+use central::admin::{Reply, Request};
 use clap::Subcommand;
 use documents::Digest;
 use pki::random;
@@ -55,15 +55,15 @@ enum Verb {
 
 pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError> {
     match args.verb {
-        Verb::List => list(format, ask(dir, AdminRequest::ListTokens).await?),
+        Verb::List => list(format, ask(dir, Request::ListTokens).await?),
         Verb::Create { smart_account, billing, description } => {
             let (id, secret) = (format!("{:032x}", random::u128()), random::token());
             let hash = Digest::of(secret.as_bytes());
             let request = match billing {
-                true => AdminRequest::CreateBillingToken { id: id.clone(), description, hash },
-                false => AdminRequest::CreateToken { id: id.clone(), description, smart_account, hash },
+                true => Request::CreateBillingToken { id: id.clone(), description, hash },
+                false => Request::CreateToken { id: id.clone(), description, smart_account, hash },
             };
-            let AdminReply::Done(_) = ask(dir, request).await? else { return Err(unexpected()) };
+            let Reply::Done(_) = ask(dir, request).await? else { return Err(unexpected()) };
             match format {
                 Format::Table => put(&format!("Token ID:     {id}\nBearer token: {secret} (shown once)\n")),
                 _ => print_one(format, &Row::new().with("id", cell(id)).with("token", cell(secret))),
@@ -72,7 +72,7 @@ pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError>
         }
         Verb::Revoke { id, yes } => {
             yes.confirm(&format!("Revoke token {id}?"))?;
-            done(format, ask(dir, AdminRequest::RevokeToken { id }).await?)
+            done(format, ask(dir, Request::RevokeToken { id }).await?)
         }
     }
 }

@@ -6,7 +6,7 @@ use super::super::password::{Password, PasswordFile};
 use super::super::terminal::Yes;
 use super::print::{done, list};
 use super::{ask, unexpected};
-use central::admin::{AdminReply, AdminRequest, OperateRequest};
+use central::admin::{Reply, Request};
 use clap::Subcommand;
 use license::MIN_PASSWORD_BYTES;
 use pki::passwords::Passwords;
@@ -72,23 +72,23 @@ enum Verb {
 
 pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError> {
     match args.verb {
-        Verb::List => list(format, ask(dir, AdminRequest::ListUsers).await?),
+        Verb::List => list(format, ask(dir, Request::ListUsers).await?),
         Verb::Create { name, smart_account, password } => {
             let password = password.password(&name)?;
             let (password_hash, must_change) = (hash(&name, &password).await?, password.made);
-            let request = AdminRequest::CreateUser { name: name.clone(), smart_account, password_hash, must_change };
+            let request = Request::CreateUser { name: name.clone(), smart_account, password_hash, must_change };
             said(format, ask(dir, request).await?, &name, &password)
         }
         Verb::Passwd { name, password } => {
             let password = password.password(&name)?;
             let (password_hash, must_change) = (hash(&name, &password).await?, password.made);
-            let request = AdminRequest::SetPassword { name: name.clone(), password_hash, must_change };
+            let request = Request::SetPassword { name: name.clone(), password_hash, must_change };
             said(format, ask(dir, request).await?, &name, &password)
         }
-        Verb::ResetTotp { name } => done(format, ask(dir, OperateRequest::ResetTotp { name }.into()).await?),
+        Verb::ResetTotp { name } => done(format, ask(dir, Request::ResetTotp { name }).await?),
         Verb::Delete { name, yes } => {
             yes.confirm(&format!("Delete user {name}?"))?;
-            done(format, ask(dir, AdminRequest::DeleteUser { name }).await?)
+            done(format, ask(dir, Request::DeleteUser { name }).await?)
         }
     }
 }
@@ -99,8 +99,8 @@ async fn hash(name: &str, password: &Password) -> Result<String, CliError> {
     hashed.map_err(|e| CliError::failed("the password cannot be used").because(e.to_string()))
 }
 
-fn said(format: Format, reply: AdminReply, name: &str, password: &Password) -> Result<(), CliError> {
-    let AdminReply::Done(sentence) = reply else { return Err(unexpected()) };
+fn said(format: Format, reply: Reply, name: &str, password: &Password) -> Result<(), CliError> {
+    let Reply::Done(sentence) = reply else { return Err(unexpected()) };
     match format {
         Format::Table => put(&format!("{sentence}\n{}", password.line())),
         _ => print_one(format, &Row::new().with("name", cell(name)).with("password", password.cell())),

@@ -5,7 +5,7 @@ use super::super::output::{Format, Row, cell, print_list, print_one, put, time};
 use super::super::terminal::Yes;
 use super::ask;
 use super::print::done;
-use central::admin::{AddWebhook, AdminReply, NewWebhook, ShopReply, ShopRequest, WebhookRow};
+use central::admin::{AddWebhook, NewWebhook, Reply, Request, WebhookRow};
 use std::path::Path;
 
 /// Manage the webhooks that receive central's events, signed according to Standard Webhooks.
@@ -52,20 +52,20 @@ enum Verb {
 
 pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError> {
     let request = match args.verb {
-        Verb::Add { name, url, kinds } => ShopRequest::AddWebhook(AddWebhook { name, url, kinds }),
-        Verb::List => ShopRequest::Webhooks,
-        Verb::Test { name } => ShopRequest::TestWebhook { name },
+        Verb::Add { name, url, kinds } => Request::AddWebhook(AddWebhook { name, url, kinds }),
+        Verb::List => Request::Webhooks,
+        Verb::Test { name } => Request::TestWebhook { name },
         Verb::Delete { name, yes } => {
             yes.confirm(&format!("Delete webhook {name}?"))?;
-            ShopRequest::DeleteWebhook { name }
+            Request::DeleteWebhook { name }
         }
     };
-    match ask(dir, request.into()).await? {
-        AdminReply::Shop(ShopReply::Webhook(NewWebhook { name, secret })) => match format {
+    match ask(dir, request).await? {
+        Reply::Webhook(NewWebhook { name, secret }) => match format {
             Format::Table => put(&format!("Webhook:        {name}\nSigning secret: {secret} (shown once)\n")),
             _ => print_one(format, &Row::new().with("name", cell(name)).with("secret", cell(secret))),
         },
-        AdminReply::Shop(ShopReply::Webhooks(all)) => {
+        Reply::Webhooks(all) => {
             print_list(format, "webhooks", &all.into_iter().map(row).collect::<Vec<_>>());
         }
         reply => done(format, reply)?,

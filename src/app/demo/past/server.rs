@@ -6,7 +6,7 @@ use agent::message::{MAX_BODY, PATHS};
 use agent::{Action, Call, Core, Event, LicenseCount, Now, Settings};
 use anyhow::{Context, Result, bail};
 use axum::body::{Body, to_bytes};
-use central::admin::AdminRequest;
+use central::admin::Request;
 use documents::Digest;
 use ledger::{Ledger, MemoryLedger};
 use license::{Account, AccountId, AccountRequest, Command, CommandOptions, Millis, Outcome, Token, VirtualAccountId};
@@ -44,7 +44,7 @@ impl Server {
             commit(&*ledger, "init", command).await?;
         }
         let code = RegistrationCode::generate();
-        past.vendor.ask(AdminRequest::CreateRegistration {
+        past.vendor.ask(Request::CreateRegistration {
             smart_account: customer.into(),
             virtual_account: VIRTUAL_ACCOUNT.into(),
             id: code.name(),

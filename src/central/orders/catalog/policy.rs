@@ -52,7 +52,6 @@ impl std::str::FromStr for Grace {
 
 impl PolicyChange {
     /// Warnings about values that have no effect.
-    #[doc(hidden)]
     pub fn warnings(&self) -> Vec<String> {
         self.attributes.iter().flat_map(attribute_warnings).collect()
     }

@@ -9,7 +9,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
 /// A line after which nothing is ordered.
-#[non_exhaustive]
 pub struct Unrenewed<'a> {
     pub id: LineId,
     pub order: &'a OrderRecord,

@@ -25,7 +25,6 @@ pub enum End {
 
 /// The end of a term as it was ordered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Expiry {
     /// The first moment after the term.
     pub at: Millis,

@@ -8,7 +8,6 @@ use crate::refusal::{Result, invalid};
 use crate::subscription::SubscriptionAction;
 
 /// The result of a booking.
-#[non_exhaustive]
 pub struct Booked {
     /// The index of the order that it has made or changed.
     pub order: usize,
@@ -32,7 +31,7 @@ impl Book {
         let mut warnings = self.subscription_warnings(action, named, context.now);
         let order = match (action, named) {
             (OrderAction::Add(sale), _) => {
-                warnings.extend(sale.lines.iter().flat_map(|new| new.line.policy.warnings()));
+                warnings.extend(sale.lines.iter().flat_map(|new| new.policy.warnings()));
                 self.sell(catalog, sale.lines.clone(), context)?
             }
             (OrderAction::Set(id, state), _) => {

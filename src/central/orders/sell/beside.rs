@@ -35,7 +35,7 @@ impl Book {
     pub(super) fn subscription_warnings(&self, action: &OrderAction, order: Option<usize>, now: Millis) -> Vec<String> {
         match action {
             OrderAction::Add(sale) => {
-                sale.lines.iter().filter_map(|new| self.warning_beside_subscription(&new.line.tag, now)).collect()
+                sale.lines.iter().filter_map(|new| self.warning_beside_subscription(&new.tag, now)).collect()
             }
             OrderAction::Renew(..) | OrderAction::Change(..) | OrderAction::Cancel(..) => {
                 order.and_then(|order| self.warning_inside_subscription(order)).into_iter().collect()

@@ -1,18 +1,12 @@
-//! The full form of a request that changes orders. Its JSON extends that of an [`OrderRequest`], so a reference
-//! recognizes a repeat in either form.
+//! A request that changes orders, with its conditions.
 
-#![allow(clippy::disallowed_types)] // The code for `#[serde(flatten)]` names the float types.
-
-use super::{AddOrder, CancelOrder, ChangeOrder, NewLine, OrderRequest, RenewOrder};
+use super::{AddOrder, CancelOrder, ChangeOrder, RenewOrder};
 use crate::day::Day;
-use crate::moment;
 use crate::subscription::{SubscriptionAction, SubscriptionState};
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// An order request with its conditions.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Booking {
     pub action: OrderAction,
     pub options: BookingOptions,
@@ -21,7 +15,6 @@ pub struct Booking {
 /// The conditions of a [`Booking`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct BookingOptions {
     /// Gives the same reply, and changes nothing.
     pub dry_run: bool,
@@ -37,10 +30,9 @@ pub struct BookingOptions {
 /// What a [`Booking`] does. The text of a variant names an order, by its id or its reference.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum OrderAction {
-    Add(Sale),
-    Renew(String, Renewal),
+    Add(AddOrder),
+    Renew(String, RenewOrder),
     Change(String, ChangeOrder),
     Cancel(String, CancelOrder),
     /// Acts on the order together with all its renewals.
@@ -49,110 +41,9 @@ pub enum OrderAction {
     Set(String, SubscriptionState),
 }
 
-/// A new order.
-#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-#[non_exhaustive]
-#[schemars(rename = "AddOrder")]
-pub struct Sale {
-    pub smart_account: String,
-    pub virtual_account: String,
-    /// If it is given, the two names are ignored. It stays valid when an account is renamed.
-    pub virtual_account_id: Option<u64>,
-    pub reference: Option<String>,
-    pub lines: Vec<SaleLine>,
-}
-
-/// A line of a new order. Without a last day or a length, it is perpetual.
-#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-#[non_exhaustive]
-#[schemars(rename = "NewLine")]
-pub struct SaleLine {
-    #[serde(flatten)]
-    pub line: NewLine,
-    pub months: Option<u64>,
-    pub years: Option<u64>,
-}
-
-/// The next term of an order.
-#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-#[non_exhaustive]
-#[schemars(rename = "RenewOrder")]
-pub struct Renewal {
-    #[serde(flatten)]
-    pub order: RenewOrder,
-    /// For a late renewal. By default, it starts when the previous term ends.
-    #[serde(default, deserialize_with = "moment::first_day")]
-    pub first_day: Option<Day>,
-    pub months: Option<u64>,
-    pub years: Option<u64>,
-    /// By default, a renewal keeps the rules of its order, unless it turns a trial into a longer term.
-    pub rules: Option<RenewalRules>,
-}
-
-/// Which rules a renewal has.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
-pub enum RenewalRules {
-    /// Those of the order that it renews.
-    Keep,
-    /// Those of the catalog, with the customer's exceptions.
-    Catalog,
-}
-
-impl std::str::FromStr for RenewalRules {
-    type Err = &'static str;
-
-    fn from_str(text: &str) -> Result<Self, Self::Err> {
-        match text {
-            "keep" => Ok(Self::Keep),
-            "catalog" => Ok(Self::Catalog),
-            _ => Err("the rules are keep or catalog"),
-        }
-    }
-}
-
-impl From<NewLine> for SaleLine {
-    fn from(line: NewLine) -> Self {
-        Self { line, ..Self::default() }
-    }
-}
-
-impl From<RenewOrder> for Renewal {
-    fn from(order: RenewOrder) -> Self {
-        Self { order, ..Self::default() }
-    }
-}
-
-impl From<AddOrder> for Sale {
-    fn from(AddOrder { smart_account, virtual_account, reference, lines }: AddOrder) -> Self {
-        Self {
-            smart_account,
-            virtual_account,
-            virtual_account_id: None,
-            reference,
-            lines: lines.into_iter().map(Into::into).collect(),
-        }
-    }
-}
-
 impl From<OrderAction> for Booking {
     fn from(action: OrderAction) -> Self {
         Self { action, options: BookingOptions::default() }
-    }
-}
-
-impl From<OrderRequest> for Booking {
-    fn from(request: OrderRequest) -> Self {
-        Self::from(match request {
-            OrderRequest::Add(add) => OrderAction::Add(add.into()),
-            OrderRequest::Renew(order, renewal) => OrderAction::Renew(order, renewal.into()),
-            OrderRequest::Change(order, change) => OrderAction::Change(order, change),
-            OrderRequest::Cancel(order, cancel) => OrderAction::Cancel(order, cancel),
-        })
     }
 }
 
@@ -171,7 +62,6 @@ impl Booking {
 
 impl OrderAction {
     /// The order or the subscription that it names. `None` for a new order.
-    #[doc(hidden)]
     pub fn subject(&self) -> Option<&str> {
         match self {
             Self::Add(_) => None,
@@ -184,7 +74,6 @@ impl OrderAction {
     }
 
     /// Its action in the audit log, and the kind of its event.
-    #[doc(hidden)]
     pub const fn names(&self) -> (&'static str, &'static str) {
         use SubscriptionAction as S;
         match self {
@@ -200,11 +89,10 @@ impl OrderAction {
     }
 
     /// The billing system's name for this request. Central carries out each one once.
-    #[doc(hidden)]
     pub fn reference(&self) -> Option<&str> {
         match self {
-            Self::Add(Sale { reference, .. })
-            | Self::Renew(_, Renewal { order: RenewOrder { reference, .. }, .. })
+            Self::Add(AddOrder { reference, .. })
+            | Self::Renew(_, RenewOrder { reference, .. })
             | Self::Change(_, ChangeOrder { reference, .. })
             | Self::Cancel(_, CancelOrder { reference, .. }) => reference.as_deref(),
             Self::Subscription(_, action) => action.event().reference.as_deref(),

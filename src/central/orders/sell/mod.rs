@@ -12,9 +12,9 @@ mod single;
 mod start;
 
 pub use apply::Booked;
-pub use booking::{Booking, BookingOptions, OrderAction, Renewal, RenewalRules, Sale, SaleLine};
+pub use booking::{Booking, BookingOptions, OrderAction};
 pub use request::{
-    AddOrder, CancelOrder, ChangeOrder, Entitle, FindOrders, NewLine, OrderRequest, RenewOrder, SetLicense, SetPolicy,
+    AddOrder, CancelOrder, ChangeOrder, FindOrders, NewLine, RenewOrder, RenewalRules, SetLicense, SetPolicy,
     tag_and_quantity,
 };
 pub(crate) use single::check_line;

@@ -1,6 +1,6 @@
 //! Renews orders. The lines of a subscription form a series, in which no two terms overlap.
 
-use super::{Renewal, RenewalRules, check_line};
+use super::{RenewOrder, RenewalRules, check_line};
 use crate::book::{Book, Context, LineId};
 use crate::day::Day;
 use crate::holdings::LONGEST_MONTH;
@@ -24,12 +24,11 @@ pub(crate) struct Gap<'a> {
 
 impl Book {
     /// Returns the index of the new order.
-    pub(super) fn renew(&mut self, order: usize, renewal: &Renewal, context: &mut Context) -> Result<usize> {
-        let request = &renewal.order;
+    pub(super) fn renew(&mut self, order: usize, renewal: &RenewOrder, context: &mut Context) -> Result<usize> {
         let name = self.orders()[order].id();
         let mut lines = Vec::new();
         let mut obstacle = format!("order {name}");
-        for id in self.chosen(order, request.line)? {
+        for id in self.chosen(order, renewal.line)? {
             let newest = self.newest(id);
             let old = self.line(newest);
             if let Some(line) = self.fill_gap(id, renewal, context.now)? {
@@ -47,7 +46,7 @@ impl Book {
             );
             return Err(refused(RefusalReason::InUse, message));
         }
-        if request.quantity.is_some() && lines.len() > 1 {
+        if renewal.quantity.is_some() && lines.len() > 1 {
             return Err(self.which_line(order));
         }
         Ok(self.add(lines, &format!("renews {name} with"), context))
@@ -70,7 +69,7 @@ impl Book {
     }
 
     /// A renewal goes into the gap that has its first day. Without a first day, it replaces a refunded one if it fits.
-    pub(crate) fn fill_gap(&self, id: LineId, renewal: &Renewal, now: Millis) -> Result<Option<OrderLine>> {
+    pub(crate) fn fill_gap(&self, id: LineId, renewal: &RenewOrder, now: Millis) -> Result<Option<OrderLine>> {
         let is_meant =
             |gap: &Gap| renewal.first_day.map_or(gap.is_refunded, |day| gap.start < day.end() && day.start() < gap.end);
         let Some(gap) = self.gaps(self.line(id), now).into_iter().find(is_meant) else { return Ok(None) };
@@ -95,7 +94,7 @@ impl Book {
         &mut self,
         id: LineId,
         paid_until: Millis,
-        renewal: &Renewal,
+        renewal: &RenewOrder,
         now: Millis,
     ) -> Result<OrderLine> {
         let line = self.next_term(self.line(id), paid_until, renewal, now)?;
@@ -103,7 +102,7 @@ impl Book {
         Ok(line)
     }
 
-    fn next_term(&self, old: &OrderLine, paid_until: Millis, renewal: &Renewal, now: Millis) -> Result<OrderLine> {
+    fn next_term(&self, old: &OrderLine, paid_until: Millis, renewal: &RenewOrder, now: Millis) -> Result<OrderLine> {
         let tag = &old.tag;
         let too_early = |field| {
             invalid(field, format!("{tag} is already ordered until {}; choose a later day", paid_until.last_day()))
@@ -112,7 +111,7 @@ impl Book {
             return Err(too_early("first day"));
         }
         let start = renewal.first_day.map_or(paid_until, Day::start).max(paid_until);
-        let length = Length::of(renewal.order.last_day, renewal.order.days, renewal.months, renewal.years)?;
+        let length = Length::of(renewal.last_day, renewal.days, renewal.months, renewal.years)?;
         let previous_anniversary = old.end().ordered().and_then(|expiry| expiry.anniversary);
         let end = length.end_after(start, previous_anniversary)?;
         let end = end
@@ -133,7 +132,7 @@ impl Book {
         let stays_monthly = old.kind() == TermKind::Monthly && end <= start.plus(LONGEST_MONTH);
         let kind = if stays_monthly { TermKind::Monthly } else { TermKind::Regular };
         let mut line = old.continued(start, End::Expires(Expiry { at: end, kind, anniversary }));
-        line.quantity = renewal.order.quantity.unwrap_or(line.quantity);
+        line.quantity = renewal.quantity.unwrap_or(line.quantity);
         check_line(line.quantity, start, Some(end))?;
         line.apply(Edit::Replace(Replacement::License(old.next_tag().unwrap_or(tag))), now);
         let is_longer =

@@ -20,7 +20,6 @@ fn was_lost(lost: Lost, day: Day, margin: u64) -> bool {
 
 impl Booking {
     /// The time as of which the request is carried out: now, unless it is a replay. `order` is the one that it names.
-    #[doc(hidden)]
     pub fn effective_time(&self, book: &Book, order: usize, lost: Lost, now: Millis) -> Result<Millis> {
         let has_reference = self.action.reference().is_some();
         let day = match self.options.ordered_on {
@@ -44,9 +43,9 @@ impl Booking {
         let day = match &self.action {
             OrderAction::Change(_, request) => request.from.or(request.last_day),
             OrderAction::Cancel(_, request) => request.from,
-            OrderAction::Renew(_, renewal) => renewal.order.last_day,
+            OrderAction::Renew(_, renewal) => renewal.last_day,
             OrderAction::Add(sale) => {
-                sale.lines.iter().filter(|new| new.line.first_day.is_none()).filter_map(|new| new.line.last_day).min()
+                sale.lines.iter().filter(|new| new.first_day.is_none()).filter_map(|new| new.last_day).min()
             }
             OrderAction::Set(..) => None,
             // A subscription accepts late events at any time, so only the lost days themselves are a sign.
@@ -67,7 +66,7 @@ impl Booking {
         let (line, is_renewal) = match &self.action {
             OrderAction::Change(_, request) => (request.line, false),
             OrderAction::Cancel(_, request) => (request.line, false),
-            OrderAction::Renew(_, renewal) => (renewal.order.line, true),
+            OrderAction::Renew(_, renewal) => (renewal.line, true),
             OrderAction::Add(_) | OrderAction::Subscription(..) | OrderAction::Set(..) => return None,
         };
         let ids = book.chosen(order, line).ok()?.into_iter();

@@ -8,26 +8,19 @@ use license::Millis;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// The text of a variant names an order, by its id or its reference.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum OrderRequest {
-    Add(AddOrder),
-    Renew(String, RenewOrder),
-    Change(String, ChangeOrder),
-    Cancel(String, CancelOrder),
-}
-
-/// Sells licenses, in addition to what the customer has.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+/// A new order.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct AddOrder {
     pub smart_account: String,
     pub virtual_account: String,
+    /// If it is given, the two names are ignored. It stays valid when an account is renamed.
+    pub virtual_account_id: Option<u64>,
     pub reference: Option<String>,
     pub lines: Vec<NewLine>,
 }
 
+/// A line of a new order. Without a last day or a length, it is perpetual.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct NewLine {
@@ -51,6 +44,8 @@ pub struct NewLine {
     /// These rules start and end with the line.
     #[serde(default)]
     pub policy: PolicyChange,
+    pub months: Option<u64>,
+    pub years: Option<u64>,
 }
 
 /// Reads a line as people write it.
@@ -62,7 +57,7 @@ pub fn tag_and_quantity(text: &str) -> Result<(String, u64), String> {
     line.ok_or_else(|| format!("{text:?} has no quantity; write TAG=N, for example LIC_BASE=10"))
 }
 
-/// Makes a new order, whose lines start when those of the old order, or of its last renewal, end.
+/// The next term of an order.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RenewOrder {
@@ -75,6 +70,35 @@ pub struct RenewOrder {
     pub days: Option<u64>,
     /// `None`: that of the old line on its last day.
     pub quantity: Option<u64>,
+    /// For a late renewal. By default, it starts when the previous term ends.
+    #[serde(default, deserialize_with = "moment::first_day")]
+    pub first_day: Option<Day>,
+    pub months: Option<u64>,
+    pub years: Option<u64>,
+    /// By default, a renewal keeps the rules of its order, unless it turns a trial into a longer term.
+    pub rules: Option<RenewalRules>,
+}
+
+/// Which rules a renewal has.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum RenewalRules {
+    /// Those of the order that it renews.
+    Keep,
+    /// Those of the catalog, with the customer's exceptions.
+    Catalog,
+}
+
+impl std::str::FromStr for RenewalRules {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        match text {
+            "keep" => Ok(Self::Keep),
+            "catalog" => Ok(Self::Catalog),
+            _ => Err("the rules are keep or catalog"),
+        }
+    }
 }
 
 /// Changes the quantity or the last day of one line.
@@ -137,51 +161,6 @@ pub struct SetLicense {
     pub term_end: Option<Millis>,
     pub billing: Option<BillingKind>,
     pub export_controlled: Option<bool>,
-    pub covered_by: Option<Vec<String>>,
-    #[serde(default)]
-    pub policy: PolicyChange,
-}
-
-impl From<Entitle> for SetLicense {
-    fn from(entitle: Entitle) -> Self {
-        Self {
-            smart_account: entitle.smart_account,
-            virtual_account: entitle.virtual_account,
-            tag: entitle.tag,
-            name: Some(entitle.name),
-            quantity: Some(entitle.quantity),
-            first_day: None,
-            last_day: None,
-            term_start: entitle.term_start,
-            term_end: entitle.term_end,
-            billing: Some(entitle.billing),
-            export_controlled: entitle.export_controlled.then_some(true),
-            covered_by: entitle.covered_by,
-            policy: entitle.policy,
-        }
-    }
-}
-
-/// Sets the purchased quantity of one license of a virtual account.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Entitle {
-    pub smart_account: String,
-    pub virtual_account: String,
-    pub tag: String,
-    pub name: String,
-    /// See [`SetLicense::quantity`].
-    pub quantity: u64,
-    #[serde(default)]
-    pub term_start: Option<Millis>,
-    #[serde(default)]
-    pub term_end: Option<Millis>,
-    pub billing: BillingKind,
-    /// `false`: no change. [`SetLicense`] can switch it off.
-    #[serde(default)]
-    pub export_controlled: bool,
-    /// The tags of the licenses that cover this one, in order of preference. `None`: no change.
-    #[serde(default)]
     pub covered_by: Option<Vec<String>>,
     #[serde(default)]
     pub policy: PolicyChange,

@@ -1,6 +1,6 @@
 //! Adds, changes and cancels orders.
 
-use super::{CancelOrder, ChangeOrder, SaleLine};
+use super::{CancelOrder, ChangeOrder, NewLine};
 use crate::book::{Book, Context, LineId};
 use crate::catalog::{Catalog, Description, PolicyChange, check_license};
 use crate::day::Day;
@@ -13,20 +13,15 @@ use license::{MAX_COUNT, Millis};
 
 /// The verbs return the index of the order that they have made or changed.
 impl Book {
-    pub fn sell(
-        &mut self,
-        catalog: &mut Catalog,
-        request: Vec<impl Into<SaleLine>>,
-        context: &mut Context,
-    ) -> Result<usize> {
+    pub fn sell(&mut self, catalog: &mut Catalog, request: Vec<NewLine>, context: &mut Context) -> Result<usize> {
         if !(1..=OrderRecord::MAX_LINES).contains(&request.len()) {
             return Err(invalid("lines", format!("an order has 1 to {} lines", OrderRecord::MAX_LINES)));
         }
         let mut lines = Vec::new();
-        for SaleLine { line: mut new, months, years } in request.into_iter().map(Into::into) {
+        for mut new in request {
             let (tag, quantity) = (&new.tag, new.quantity);
             let start = new.first_day.map_or_else(|| self.start_of_sale(tag, context.now), Day::start);
-            let length = Length::of(new.last_day, new.days, months, years)?;
+            let length = Length::of(new.last_day, new.days, new.months, new.years)?;
             let end = length.end(start)?;
             check_line(quantity, start, end)?;
             let (name, export_controlled, covered_by) = (new.name, new.export_controlled, new.covered_by);

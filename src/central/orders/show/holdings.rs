@@ -29,7 +29,6 @@ pub struct Holding {
 }
 
 impl Holding {
-    #[doc(hidden)]
     pub fn stop_in_words(&self, now: Millis) -> Option<String> {
         let (tag, day) = (&self.tag, self.products_stop?);
         Some(match day > Day::of(now) {

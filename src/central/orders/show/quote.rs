@@ -14,7 +14,6 @@ use std::fmt;
 
 /// The result of a request that changes orders.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub struct Quote {
     /// A request with this id is refused if its result would be different.
     pub id: String,
@@ -24,7 +23,6 @@ pub struct Quote {
 
 /// What the customer has of one license by all orders, on a day on which the order starts, changes or ends.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub struct Effect {
     pub tag: String,
     pub from: Day,

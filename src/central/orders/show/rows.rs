@@ -88,7 +88,7 @@ impl LineStatus {
         }
     }
 
-    /// The status of a row. Its field is released as a text.
+    /// The status of a row, which has it as a text.
     #[must_use]
     pub fn of_row(row: &LineRow) -> Self {
         Self::ALL.into_iter().find(|status| status.name() == row.status).unwrap_or(Self::Ended)
@@ -97,7 +97,6 @@ impl LineStatus {
 
 impl OrderRow {
     /// One order for each line, without the history.
-    #[doc(hidden)]
     pub fn split(mut self) -> impl Iterator<Item = Self> {
         self.history.clear();
         std::mem::take(&mut self.lines).into_iter().map(move |line| Self { lines: vec![line], ..self.clone() })

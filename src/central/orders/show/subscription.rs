@@ -14,7 +14,6 @@ use std::fmt;
 
 /// An order together with its renewals.
 #[derive(Clone, Debug, Serialize, JsonSchema)]
-#[non_exhaustive]
 pub struct Subscription {
     /// The id and the reference of its first order.
     pub id: String,
@@ -44,7 +43,6 @@ fn is_suspended(line: &LineRow) -> bool {
 
 /// A subscription in a list, with its state as a billing system has it.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub struct SubscriptionRow {
     /// The ID and the reference of its first order. The reference is its ID in the billing system.
     pub id: String,
@@ -112,7 +110,7 @@ fn last_items(orders: &[OrderRow], last_day: Option<Day>, is_cancelled: bool) ->
     let last = lines.filter(|line| line.last_day == last_day && !line.is_void());
     let kept = last.filter(|line| is_cancelled || line.cancelled_from.is_none());
     let quantity = |line: &LineRow| line.planned.last().map_or(line.quantity, |step| step.quantity);
-    kept.map(|line| SubscriptionItem::new(line.tag.clone(), quantity(line))).collect()
+    kept.map(|line| SubscriptionItem { tag: line.tag.clone(), quantity: quantity(line) }).collect()
 }
 
 /// The items of today, and those of the last day if they differ. A state with the latter would apply them at once.
@@ -124,7 +122,8 @@ fn present_and_later_items(
     let last = last_items(orders, last_day, is_cancelled);
     let lines = orders.iter().flat_map(|order| &order.lines);
     let running = lines.filter(|line| LineStatus::of_row(line) == LineStatus::Active);
-    let present: Vec<_> = running.map(|line| SubscriptionItem::new(line.tag.clone(), line.quantity)).collect();
+    let present: Vec<_> =
+        running.map(|line| SubscriptionItem { tag: line.tag.clone(), quantity: line.quantity }).collect();
     if present.is_empty() || totals(&present) == totals(&last) { (last, None) } else { (present, Some(last)) }
 }
 

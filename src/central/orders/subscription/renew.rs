@@ -6,7 +6,7 @@ use crate::day::Day;
 use crate::length::Length;
 use crate::line::{Edit, Extension, OrderLine, Replacement};
 use crate::refusal::{Result, refused};
-use crate::sell::{RenewOrder, Renewal, check_line};
+use crate::sell::{RenewOrder, check_line};
 use documents::RefusalReason;
 use license::Millis;
 
@@ -17,25 +17,24 @@ impl RenewSubscription {
         self.first_day.map_or(Ok(self.last_day.map(Day::end)), |day| length.end(day.start()))
     }
 
-    fn as_renewal(&self) -> Renewal {
+    fn as_renewal(&self) -> RenewOrder {
         let Self { first_day, last_day, days, months, years, quantity, rules, .. } = *self;
-        Renewal {
-            order: RenewOrder { last_day, days, quantity, ..RenewOrder::default() },
-            first_day,
-            months,
-            years,
-            rules,
-        }
+        RenewOrder { first_day, last_day, days, months, years, quantity, rules, ..RenewOrder::default() }
     }
 
     /// The part of its term that lies between these moments.
-    fn between(&self, start: Millis, end: Millis) -> Renewal {
-        let order = RenewOrder { last_day: Some(Day::before(end)), quantity: self.quantity, ..RenewOrder::default() };
-        Renewal { order, first_day: self.first_day.max(Some(Day::of(start))), rules: self.rules, ..Renewal::default() }
+    fn between(&self, start: Millis, end: Millis) -> RenewOrder {
+        RenewOrder {
+            first_day: self.first_day.max(Some(Day::of(start))),
+            last_day: Some(Day::before(end)),
+            quantity: self.quantity,
+            rules: self.rules,
+            ..RenewOrder::default()
+        }
     }
 
     /// The part of its term after `paid_until`.
-    fn after(&self, paid_until: Millis) -> Result<Renewal> {
+    fn after(&self, paid_until: Millis) -> Result<RenewOrder> {
         let overlaps = self.first_day.is_none_or(|day| day < Day::of(paid_until));
         Ok(self
             .fixed_end()?

@@ -13,7 +13,6 @@ use serde::{Deserialize, Serialize};
 /// What a billing system does with a subscription.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum SubscriptionAction {
     Renew(RenewSubscription),
     Change(ChangeSubscription),
@@ -27,7 +26,6 @@ pub enum SubscriptionAction {
 /// What every request to a subscription has.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct SubscriptionEvent {
     /// Of this request, such as the id of an invoice or an event. Central carries out each one once.
     pub reference: Option<String>,
@@ -42,7 +40,6 @@ pub struct SubscriptionEvent {
 /// The next term of a subscription. It also continues a cancelled one.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct RenewSubscription {
     #[serde(flatten)]
     pub event: SubscriptionEvent,
@@ -64,7 +61,6 @@ pub struct RenewSubscription {
 /// A new quantity or another license, for the present and all later terms.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct ChangeSubscription {
     #[serde(flatten)]
     pub event: SubscriptionEvent,
@@ -83,7 +79,6 @@ pub struct ChangeSubscription {
 /// The end of a subscription, with all its renewals.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct CancelSubscription {
     #[serde(flatten)]
     pub event: SubscriptionEvent,

@@ -18,7 +18,6 @@ pub(super) const NEVER: Millis = Millis(u64::MAX);
 /// All that central needs to know about a subscription. It replaces the state before it.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct SubscriptionState {
     /// The customer's external ID or name. A new ID creates a customer. An existing subscription does not need it.
     pub customer: Option<String>,
@@ -48,7 +47,6 @@ pub struct SubscriptionState {
 /// A quantity of one license of the catalog. Items with the same tag are added up.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct SubscriptionItem {
     pub tag: String,
     pub quantity: u64,
@@ -57,7 +55,6 @@ pub struct SubscriptionItem {
 /// A late payment has no status of its own: the subscription is `active`, and `paid_until` has passed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 // Generated clients give the type's own name to the status in a response.
 #[schemars(rename = "StateStatus")]
 pub enum SubscriptionStatus {
@@ -83,13 +80,6 @@ pub struct StateRank {
     items: String,
 }
 
-impl SubscriptionItem {
-    #[must_use]
-    pub const fn new(tag: String, quantity: u64) -> Self {
-        Self { tag, quantity }
-    }
-}
-
 impl std::str::FromStr for SubscriptionStatus {
     type Err = &'static str;
 
@@ -105,21 +95,6 @@ impl std::str::FromStr for SubscriptionStatus {
 }
 
 impl SubscriptionState {
-    #[must_use]
-    pub const fn new(status: SubscriptionStatus, items: Vec<SubscriptionItem>) -> Self {
-        Self {
-            customer: None,
-            customer_name: None,
-            virtual_account: None,
-            items,
-            status,
-            paid_until: None,
-            perpetual: false,
-            ends: false,
-            event_time: None,
-        }
-    }
-
     pub(super) fn event(&self) -> SubscriptionEvent {
         SubscriptionEvent { event_time: self.event_time, ..SubscriptionEvent::default() }
     }

@@ -2,7 +2,7 @@
 
 use super::response::CENTRAL;
 use super::{Result, Upstream};
-use documents::{SyncResponse, Unverified, WithOwner};
+use documents::{SyncResponse, Unverified};
 use license::{Command, Vendor};
 use std::time::Duration;
 
@@ -19,7 +19,7 @@ impl Upstream {
     }
 
     async fn try_to_follow(&self, url: &str, request: Vec<u8>, response: &[u8]) -> Result<()> {
-        let body: WithOwner<SyncResponse> = Unverified::parse(response)?.claims()?;
+        let body: SyncResponse = Unverified::parse(response)?.claims()?;
         let Some(location) = body.location.filter(|location| location.replaces(url)) else { return Ok(()) };
         // Central repeats its response to a repeated request, and nobody else has those bytes.
         if self.link.post_within(&location.url, request, PROBE_TIMEOUT).await? != response {

@@ -5,7 +5,7 @@ use crate::later_changes::{self, LaterChange};
 use crate::vendor_root::VendorRoot;
 use documents::{
     Attestation, Body, Der, Digest, DocumentError, LicenseTerms, Owner, RegistrationResponse, Response, SyncResponse,
-    Unverified, Verified, WithOwner,
+    Unverified, Verified,
 };
 use license::{
     Account, AccountId, AccountKeys, AccountStatus, Command, CommandOptions, Entitlement, EntitlementChange, Millis,
@@ -171,8 +171,7 @@ impl Upstream {
     fn check_registration(&self, id: AccountId, response: &[u8]) -> Result<Checked> {
         let account = self.account(id)?;
         let (request, ca_key) = self.signed_registration(&account)?;
-        let (WithOwner { response: body, owner, term_ends, attestation, .. }, digest) =
-            self.verify::<WithOwner<RegistrationResponse>>(&account, response, request.digest())?;
+        let (body, digest) = self.verify::<RegistrationResponse>(&account, response, request.digest())?;
         let ca_chain: Vec<Vec<u8>> = body.ca_chain.into_iter().map(|c| c.0).collect();
         let keys = account.keys.as_ref().ok_or_else(|| status(&account, "it has no keys yet"))?;
         let signer_key = self.open(AccountKeys::SIGNER_KEY_CONTEXT, &keys.signer_key)?;
@@ -180,14 +179,14 @@ impl Upstream {
         let (entitlements, response) = (self.entitlements(body.entitlements), digest.0);
         let signed = self.check_certificate(account.server.as_ref(), body.certificate, body.delegate)?;
         let command = Command::ActivateAccount { account: id, ca_chain, signer_cert, entitlements, response, signed };
-        Ok(Checked { command, proofs: body.proofs, term_ends, owner, lost_after: None, attestation })
+        let RegistrationResponse { proofs, term_ends, owner, attestation, .. } = body;
+        Ok(Checked { command, proofs, term_ends, owner, lost_after: None, attestation })
     }
 
     fn check_sync(&self, id: AccountId, response: &[u8]) -> Result<Checked> {
         let (account, outstanding) = self.outstanding(id)?;
         let (request, _) = self.signed_sync(&account, &outstanding)?;
-        let (WithOwner { response: body, owner, term_ends, lost_after, attestation, .. }, digest) =
-            self.verify::<WithOwner<SyncResponse>>(&account, response, request.digest())?;
+        let (body, digest) = self.verify::<SyncResponse>(&account, response, request.digest())?;
         let seq = outstanding.seq;
         if body.seq != seq {
             let (found, expected) = (body.seq.to_string(), seq.to_string());
@@ -199,7 +198,8 @@ impl Upstream {
         let (entitlements, response) = (self.entitlements(body.entitlements), digest.0);
         let receipts = body.receipts;
         let command = Command::CompleteSync { account: id, seq, entitlements, response, signed, certified, receipts };
-        Ok(Checked { command, proofs: body.proofs, term_ends, owner, lost_after, attestation })
+        let SyncResponse { proofs, term_ends, owner, lost_after, attestation, .. } = body;
+        Ok(Checked { command, proofs, term_ends, owner, lost_after, attestation })
     }
 
     /// Until an upgrade is finished, a response counts without the parts that an older node does not know.

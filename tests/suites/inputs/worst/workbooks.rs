@@ -2,7 +2,7 @@
 
 use super::{CAP_MIB, filled, numbered};
 use central::Service;
-use central::admin::{Caller, ShopRequest};
+use central::admin::{Caller, Request};
 use central::import::{Import, Reading};
 use documents::{Der, MAX_DOCUMENT_BYTES};
 use fixtures::memory::peak_of;
@@ -57,7 +57,7 @@ fn check(cases: Vec<(&str, Vec<u8>, &str)>) {
     for (shape, file, cause) in cases {
         assert!(file.len() <= MAX_DOCUMENT_BYTES, "{shape}");
         let import = Import { file: Der(file), reading: Reading::default(), dry_run: true };
-        let (response, peak) = peak_of(|| central.admin(&operator, ShopRequest::Import(import).into()).unwrap());
+        let (response, peak) = peak_of(|| central.request(&operator, Request::Import(import)).unwrap());
         assert!(peak < CAP_MIB, "{peak} MiB for {shape}");
         assert!(format!("{response:?}").contains(cause), "{shape}: {response:?}");
     }
