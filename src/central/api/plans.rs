@@ -196,7 +196,7 @@ plans! { |snapshot, caller, change| {
     // Hosting
     Self::ShowHosting => read(Operators, show_hosting(snapshot).map(Reply::Hosting)),
     Self::RemoveHosting => write(Operators, remove_cluster(snapshot, change)),
-    Self::SetHosting(_) | Self::RefreshHosting => write(Operators, only_while_serving()),
+    Self::SetHosting(_) => write(Operators, only_while_serving()),
     Self::Host(_) | Self::StopHosting(_) => write(Billing, only_while_serving()),
     Self::EndedTenants => read(Billing, ended_tenants(snapshot).map(Reply::Ended)),
 

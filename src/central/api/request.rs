@@ -235,9 +235,6 @@ pub enum Request {
     /// Checks the cluster, and stores it.
     #[serde(rename = "hosting/set")]
     SetHosting(ClusterAccess),
-    /// Looks for accounts that were set up on the cluster without this central's help.
-    #[serde(rename = "hosting/refresh")]
-    RefreshHosting,
     #[serde(rename = "hosting/remove")]
     RemoveHosting,
     /// Replies with the connection string, after it has set up what is missing.

@@ -18,16 +18,12 @@ const CANDIDATES: usize = 5;
 
 /// Carries out `request` if it calls the cluster. The caller has checked the access.
 pub async fn call_cluster(shared: &Shared, caller: &Caller, request: &Request) -> Result<Option<Reply>, Problem> {
-    let access = match request {
-        Request::StopHosting(request) => {
-            return Ok(Some(Reply::Done(stop(shared, caller, request.clone()).await?)));
-        }
-        Request::Host(site) => return Ok(Some(Reply::Hosted(host(shared, caller, site.clone()).await?))),
-        Request::SetHosting(access) => access.clone(),
-        Request::RefreshHosting => shared.read(cluster_access).await?,
+    Ok(Some(match request {
+        Request::StopHosting(request) => Reply::Done(stop(shared, caller, request.clone()).await?),
+        Request::Host(site) => Reply::Hosted(host(shared, caller, site.clone()).await?),
+        Request::SetHosting(access) => Reply::Done(set_cluster(shared, caller, access.clone()).await?),
         _ => return Ok(None),
-    };
-    Ok(Some(Reply::Done(set_cluster(shared, caller, access).await?)))
+    }))
 }
 
 /// The error with its cause and its next step, in one line.
