@@ -58,13 +58,16 @@ refuse() {
     return 1
 }
 
+# is_at_least PROGRAM VERSION: whether the program is installed, in this version or a later one.
+is_at_least() {
+    command -v "$1" >/dev/null && [[ $("$1" --version) =~ [0-9]+\.[0-9]+\.[0-9]+ ]] &&
+        printf '%s\n' "$2" "${BASH_REMATCH[0]}" | sort --version-sort --check=quiet
+}
+
 # need_language NAME PROGRAM VERSION ADVICE: fails unless the program has at least this version.
 need_language() {
     command -v "$2" >/dev/null || refuse "$2 is missing. The tests need $1 $3 or later: $4" || return
-    [[ $("$2" --version) =~ [0-9]+\.[0-9]+\.[0-9]+ ]] || refuse "$2 --version names no version: $4" || return
-    local found=${BASH_REMATCH[0]}
-    printf '%s\n' "$3" "$found" | sort --version-sort --check=quiet ||
-        refuse "the tests need $1 $3 or later, but $2 is $found: $4"
+    is_at_least "$2" "$3" || refuse "the tests need $1 $3 or later, but $2 is ${BASH_REMATCH[0]:-unknown}: $4"
 }
 
 consents() {
@@ -112,14 +115,10 @@ prebuilt_environment() {
         micromamba create --quiet --yes --prefix "$tools/$1" --channel conda-forge "$2" &>/dev/null
 }
 
-# has_version PROGRAM VERSION
-has_version() {
-    [[ " $("$1" --version 2>/dev/null) " =~ [[:space:]]v?"$2"[[:space:]] ]]
-}
-
-# cargo_tool NAME VERSION
+# cargo_tool NAME VERSION [OLDEST]: an installed one is used if it has at least the version OLDEST, because compiling
+# it takes minutes.
 cargo_tool() {
-    has_version "$1" "$2" || prebuilt "$1" "$2" || {
+    is_at_least "$1" "${3:-$2}" || prebuilt "$1" "$2" || {
         echo "tests/run: compiling $1 $2, which takes some minutes"
         CARGO_PROFILE_DEV_DEBUG=false cargo install --locked --debug --quiet --force --root "$tools" "$1@$2"
     } || cannot_run "$1 could not be installed"
@@ -127,7 +126,7 @@ cargo_tool() {
 
 # go_tool NAME VERSION PACKAGE
 go_tool() {
-    has_version "$1" "$2" || prebuilt "$1" "$2" || GOBIN=$tools/bin go install "$3@v$2" ||
+    is_at_least "$1" "$2" || prebuilt "$1" "$2" || GOBIN=$tools/bin go install "$3@v$2" ||
         cannot_run "$1 could not be installed: that needs micromamba or a current Go"
 }
 
