@@ -1,5 +1,5 @@
-//! What was released keeps working: the last release's interfaces, and the data that each release has written. `testkit::pins` says
-//! how a release is pinned. What needs Go, Java or Python is in `agents/pins.rs`.
+//! What was released keeps working: the last release's interfaces, and the data that each release has written.
+//! `testkit::pins` says how a release is pinned. What needs Go, Java or Python is in `agents/pins.rs`.
 
 mod answers;
 mod commands;
@@ -13,7 +13,7 @@ mod story;
 mod update;
 mod version_number;
 
-use testkit::pins::{Facts, RELEASES, broken};
+use testkit::pins::{Facts, RELEASES, Release, broken, has_words, withdrawn};
 
 #[test]
 fn facts_can_only_be_added_and_demands_only_be_dropped() {
@@ -32,4 +32,14 @@ fn each_release_that_has_pins_is_checked() {
     // The suite `legacy` checks the data without versions.
     let releases: Facts = names.filter(|name| name != "37524fa").collect();
     assert_eq!(releases, RELEASES.iter().map(|release| release.name.to_owned()).collect());
+}
+
+#[test]
+fn only_interfaces_of_the_last_release_are_withdrawn() {
+    assert!(has_words("licraft seat list --va: repeats", "--va") && !has_words("licraft seat list --value", "--va"));
+    let pins = ["commands.txt", "central-openapi.txt"];
+    let pinned: Facts = pins.iter().flat_map(|name| Release::last().facts(name)).collect();
+    for words in withdrawn() {
+        assert!(pinned.iter().any(|fact| has_words(fact, words)), "`{words}` is in none of {pins:?}");
+    }
 }

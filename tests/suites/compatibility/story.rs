@@ -153,6 +153,6 @@ fn json_rest_and_metrics_only_grow() {
     let today = play(testkit::program().as_ref(), tempfile::tempdir().unwrap().path());
     pinned(Release::last());
     for (name, facts) in &today {
-        Release::last().holds(name, facts);
+        pins::check(name, facts);
     }
 }

@@ -97,12 +97,7 @@ impl Release {
     #[track_caller]
     pub fn holds(&self, name: &str, today: &Facts) {
         let broken = broken(&self.facts(name), today);
-        assert!(
-            broken.is_empty(),
-            "this breaks {} (add, but never change):\n{}",
-            self.file(name).display(),
-            broken.join("\n")
-        );
+        assert!(broken.is_empty(), "this breaks {}:\n{}", self.file(name).display(), broken.join("\n"));
     }
 }
 
@@ -110,11 +105,24 @@ pub fn write(file: &Path, facts: &Facts) {
     fs::write(file, facts.iter().map(|fact| format!("{fact}\n")).collect::<String>()).unwrap();
 }
 
-/// Checks an interface that is read from the code against the last release.
+/// Checks an interface against the last release, apart from what the changelog has withdrawn.
 #[track_caller]
 pub fn check(name: &str, today: &Facts) {
-    Release::last().pin(name, |folder| write(&folder.join(name), today));
-    Release::last().holds(name, today);
+    let pin = Release::last().pin(name, |folder| write(&folder.join(name), today));
+    let mut promised = Release::last().facts(name);
+    promised.retain(|fact| !withdrawn().any(|words| has_words(fact, words)));
+    let broken = broken(&promised, today);
+    assert!(broken.is_empty(), "this breaks {}:\n{}", pin.display(), broken.join("\n"));
+}
+
+/// The lines of `tests/data/withdrawn.txt`.
+pub fn withdrawn() -> impl Iterator<Item = &'static str> {
+    include_str!("../../data/withdrawn.txt").lines().filter(|line| !line.is_empty() && !line.starts_with('#'))
+}
+
+/// Whether a fact has these words in a row. The facts about JSON omit `licraft` before their command.
+pub fn has_words(fact: &str, words: &str) -> bool {
+    format!(" licraft {} ", fact.replace(": ", " ")).contains(&format!(" {words} "))
 }
 
 /// What is gone from `pinned`, and the new demands on what was pinned.
