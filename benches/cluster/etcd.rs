@@ -154,7 +154,7 @@ impl Cluster {
         let mut acknowledged = collect(tasks).await?;
         acknowledged.push(end);
         acknowledged.sort_unstable();
-        let gap = acknowledged.windows(2).map(|pair| pair[1] - pair[0]).max();
+        let gap = acknowledged.array_windows().map(|[a, b]| *b - *a).max();
         Ok(gap.context("etcd acknowledged no put")?.as_secs_f64() * 1e3)
     }
 }

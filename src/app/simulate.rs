@@ -343,7 +343,7 @@ fn report(load: &Load, connections: usize, workers: &[Worker]) -> Report {
     latencies.sort_unstable();
     let mut granted: Vec<Duration> = workers.iter().flat_map(|w| w.samples.iter().map(|s| s.0)).collect();
     granted.sort_unstable();
-    let gap = granted.windows(2).map(|w| w[1] - w[0]).max().unwrap_or_default();
+    let gap = granted.array_windows().map(|[a, b]| *b - *a).max().unwrap_or_default();
     let mut errors = BTreeMap::new();
     for (what, count) in workers.iter().flat_map(|w| &w.errors) {
         *errors.entry(what.clone()).or_default() += count;

@@ -36,7 +36,7 @@ fn of_authority(text: &str) -> Option<String> {
         let is_plausible = !host.is_empty() && !host.contains(|c: char| c.is_whitespace() || "/@".contains(c));
         return is_plausible.then(|| text.to_owned());
     }
-    let bracketed = text.strip_prefix('[').and_then(|host| host.strip_suffix(']'));
+    let bracketed = text.strip_circumfix('[', ']');
     Some(with_port(config::host(bracketed.unwrap_or(text))?, ADMIN_PORT))
 }
 

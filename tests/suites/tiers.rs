@@ -8,7 +8,7 @@ const NEXT_TIER: &str = include_str!("../runner/next-tier.txt");
 
 #[test]
 fn the_suites_of_the_next_tier_are_named() {
-    let suites = include_str!("system.rs").lines().filter_map(|line| line.strip_prefix("mod ")?.strip_suffix(';'));
+    let suites = include_str!("system.rs").lines().filter_map(|line| line.strip_circumfix("mod ", ';'));
     assert!(NEXT_TIER.contains(&format!("\n  {}\n", suites.collect::<Vec<_>>().join(" "))));
     // Unlike `eprintln!`, this reaches the user of a plain `cargo test`.
     std::io::stderr().write_all(NEXT_TIER.as_bytes()).unwrap();

@@ -28,7 +28,7 @@ pub fn host(typed: &str) -> Option<String> {
 #[must_use]
 pub fn split_port(text: &str) -> Option<(&str, u16)> {
     let (host, port) = text.rsplit_once(':')?;
-    let bracketed = host.strip_prefix('[').and_then(|host| host.strip_suffix(']'));
+    let bracketed = host.strip_circumfix('[', ']');
     Some((bracketed.or(Some(host).filter(|host| !host.contains(':')))?, port.parse().ok()?))
 }
 

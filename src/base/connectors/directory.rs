@@ -57,7 +57,7 @@ pub fn rules(text: &str) -> impl Iterator<Item = Result<Rule<'_>, String>> {
         let parts = line.split_once("=>").filter(|(group, _)| !group.trim().is_empty());
         let (group, gives) = parts.ok_or(format!("`{line}` is not `GROUP => ROLE`"))?;
         let group = input::typed::trim(group);
-        let quoted = group.strip_prefix(QUOTES).and_then(|rest| rest.strip_suffix(QUOTES));
+        let quoted = group.strip_circumfix(QUOTES, QUOTES);
         Ok(Rule { line, group: quoted.unwrap_or(group), gives: gives.trim() })
     })
 }

@@ -394,6 +394,7 @@ fn read<T: Body>(payload: Vec<u8>) -> Result<Verified<T>, DocumentError> {
 mod tests {
     use super::*;
     use pki::jws::Algorithm;
+    use std::assert_matches;
 
     fn request() -> SyncRequest {
         SyncRequest {
@@ -463,9 +464,9 @@ mod tests {
         let verified = document.verify::<SyncRequest>(&key.public_key()).unwrap();
         assert_eq!(verified.body, request());
         assert_eq!(verified.digest, Digest::of(text(&request()).as_bytes()));
-        assert!(matches!(document.claims::<SyncResponse>(), Err(DocumentError::WrongType { .. })));
+        assert_matches!(document.claims::<SyncResponse>(), Err(DocumentError::WrongType { .. }));
         let other = SigningKey::generate(Algorithm::EdDsa).unwrap().public_key();
-        assert!(matches!(document.verify::<SyncRequest>(&other), Err(DocumentError::Signature(_))));
+        assert_matches!(document.verify::<SyncRequest>(&other), Err(DocumentError::Signature(_)));
     }
 
     #[test]
@@ -480,8 +481,8 @@ mod tests {
         assert_eq!(sent.by.key, key.public_key().to_jwk());
         assert_eq!(sent.digest(), Digest::of(text(&request()).as_bytes()), "the digest does not depend on the key");
         let forged = SignedRequest { request: text(&SyncRequest { cut: 1, ..request() }), ..sent };
-        assert!(matches!(read(&forged.payload()), Err(DocumentError::Signature(_))));
-        assert!(matches!(read(&text(&request())), Err(DocumentError::Older)), "no server has signed it");
+        assert_matches!(read(&forged.payload()), Err(DocumentError::Signature(_)));
+        assert_matches!(read(&text(&request())), Err(DocumentError::Older), "no server has signed it");
     }
 
     /// An older central checks fields that it does not know.
@@ -527,6 +528,6 @@ mod tests {
     #[test]
     fn an_oversized_document_is_not_parsed() {
         let error = Unverified::parse(&vec![b'{'; MAX_DOCUMENT_BYTES + 1]).unwrap_err();
-        assert!(matches!(error, DocumentError::TooLarge(_)));
+        assert_matches!(error, DocumentError::TooLarge(_));
     }
 }

@@ -14,7 +14,7 @@ fn a_file_that_cannot_be_used_gets_its_cause() {
         assert_eq!(said(file), "line 2 has a character that is not valid Unicode; save the file as UTF-8");
     }
     assert!(said(b"ann\n\nsecret\n").starts_with("it has 2 lines"));
-    assert!(matches!(file::stream(std::io::repeat(b'a'), 9), Err(Unusable::TooLarge(9))));
+    assert_matches!(file::stream(std::io::repeat(b'a'), 9), Err(Unusable::TooLarge(9)));
     assert_eq!(file::stream(&b"123"[..], 3).unwrap(), b"123");
     assert!(file::secret(Path::new("/")).unwrap_err().to_string().starts_with("this is a directory"));
 }

@@ -56,7 +56,7 @@ impl State {
                     found.push(format!("Instances {other} and {id} have the same device."));
                 }
             }
-            let sorted = instance.usage.windows(2).all(|w| w[0].0 < w[1].0);
+            let sorted = instance.usage.array_windows().all(|[a, b]| a.0 < b.0);
             if !sorted || instance.usage.len() > MAX_LICENSES_PER_INSTANCE || instance.usage.iter().any(|u| u.1 == 0) {
                 found.push(format!("The usage of instance {id} is not in order."));
             }
@@ -301,7 +301,7 @@ impl State {
         for va in self.virtual_accounts.values().filter(|va| self.account(va.account).is_none()) {
             found.push(format!("Virtual account {} belongs to no account.", va.id));
         }
-        for license in self.licenses.values().filter(|l| !l.labels.windows(2).all(|w| w[0] < w[1])) {
+        for license in self.licenses.values().filter(|l| !l.labels.array_windows().all(|[a, b]| a < b)) {
             found.push(format!("The labels of license {} are not in order.", license.id));
         }
         for license in self.licenses.values().filter(|l| self.account(l.account).is_none()) {

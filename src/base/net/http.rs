@@ -11,7 +11,6 @@ use hyper::body::{Frame, Incoming, SizeHint};
 use hyper::server::conn::http2;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use pki::tls::ServerTls;
-use std::convert::Infallible;
 use std::future::Future;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -144,16 +143,12 @@ impl Routed {
     pub fn answer(
         self: Arc<Self>,
         request: Request<Incoming>,
-    ) -> impl Future<Output = Result<http::Response<Answer>, Infallible>> {
+    ) -> impl Future<Output = Result<http::Response<Answer>, !>> {
         let working = self.place.working();
         async move { self.route(request, working).await }
     }
 
-    async fn route(
-        &self,
-        mut request: Request<Incoming>,
-        working: Working,
-    ) -> Result<http::Response<Answer>, Infallible> {
+    async fn route(&self, mut request: Request<Incoming>, working: Working) -> Result<http::Response<Answer>, !> {
         request.extensions_mut().insert(self.peer);
         request.extensions_mut().insert(self.place.clone());
         request.extensions_mut().insert(Closing(self.close.clone()));

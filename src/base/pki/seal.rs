@@ -360,6 +360,7 @@ pub fn write_secret(path: &Path, secret: &[u8]) -> Result<(), PkiError> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     #[test]
     fn opens_only_with_the_same_key_and_context() {
@@ -409,9 +410,9 @@ mod tests {
         assert_eq!(read.in_force(), second);
         assert_eq!(Sealer::generate().verify(b"x", &mac), None);
         for bad in [&[][..], &[0], &[0; 32], &[0; 34], &[1; 33], &[1; 41]] {
-            assert!(matches!(Sealer::from_bytes(bad), Err(PkiError::Key(_))));
+            assert_matches!(Sealer::from_bytes(bad), Err(PkiError::Key(_)));
         }
-        assert!(matches!(Sealer::from_bytes(&[MAX_REPLACED as u8 + 1; 33]), Err(PkiError::Newer(_))));
+        assert_matches!(Sealer::from_bytes(&[MAX_REPLACED as u8 + 1; 33]), Err(PkiError::Newer(_)));
     }
 
     #[test]

@@ -13,7 +13,6 @@ use http::request::Parts;
 use license::{MAX_NAME, MAX_PASSWORD_BYTES};
 use net::Peer;
 use pki::passwords::{PasswordError, Passwords};
-use std::convert::Infallible;
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::{Duration, Instant};
 use tokio::sync::Semaphore;
@@ -249,9 +248,9 @@ pub fn check_new(current: &str, new: &str, repeated: &str) -> Result<(), String>
 pub struct Source(pub IpAddr);
 
 impl<S: Sync> FromRequestParts<S> for Source {
-    type Rejection = Infallible;
+    type Rejection = !;
 
-    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Infallible> {
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, !> {
         let peer = parts.extensions.get::<Peer>();
         Ok(Self(peer.map_or(IpAddr::V4(Ipv4Addr::UNSPECIFIED), |peer| peer.0.ip())))
     }

@@ -229,5 +229,5 @@ fn is_number(cell: &str) -> bool {
 /// Programs write `="007"` so that a spreadsheet keeps the zeros.
 fn value(cell: &str) -> String {
     let cell = input::typed::trim(cell);
-    cell.strip_prefix("=\"").and_then(|text| text.strip_suffix('"')).unwrap_or(cell).to_owned()
+    cell.strip_circumfix("=\"", '"').unwrap_or(cell).to_owned()
 }

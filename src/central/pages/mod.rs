@@ -57,7 +57,6 @@ use documents::MAX_DOCUMENT_BYTES;
 use machine::Clock;
 use net::{AdminError, Kind, Problem};
 pub use sessions::Sessions;
-use std::convert::Infallible;
 use std::sync::Arc;
 use tokio::task::JoinSet;
 use web::fields::{EditLocks, Entered};
@@ -258,7 +257,7 @@ pub fn router(shared: Shared, clock: Clock, tasks: &mut JoinSet<()>) -> Router {
     });
     tasks.spawn(directory::watch(Arc::clone(&app)));
     // An upload uses an attempt of its source, as a document over the network does.
-    let upload = post(files::answer).layer::<_, Infallible>(from_fn_with_state(shared, limit));
+    let upload = post(files::answer).layer::<_, !>(from_fn_with_state(shared, limit));
     let upload = upload.layer(DefaultBodyLimit::max(MAX_UPLOAD));
     let subscription_forms = subscriptions::Action::ALL.into_iter().fold(Router::new(), |router, action| {
         router.route(action.path(), get(order_forms::show).merge(post(order_forms::send)))

@@ -124,7 +124,7 @@ fn parameters(place: &str, text: &str) -> Vec<Value> {
 
 fn call(group: &str, route: &Route, bodies: &mut SchemaGenerator) -> Value {
     let Description { path, summary, query, body, .. } = route.description;
-    let named: Vec<_> = path.split('/').filter_map(|part| part.strip_prefix('{')?.strip_suffix('}')).collect();
+    let named: Vec<_> = path.split('/').filter_map(|part| part.strip_circumfix('{', '}')).collect();
     let shared = match route.kind {
         Plain => Vec::new(),
         Paged => parameters("query", "search? limit?:count offset?:count"),

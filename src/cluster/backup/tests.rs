@@ -1,6 +1,7 @@
 use super::*;
 use license::*;
 use pki::passwords;
+use std::assert_matches;
 use store::LeaderId;
 
 const PASSPHRASE: &str = "correct horse battery";
@@ -71,7 +72,7 @@ fn a_backup_that_was_written_can_be_read() {
 fn a_wrong_passphrase_file_or_format_is_not_reported_as_damage() {
     let mut file = written(&backup());
     let wrong = Backup::read("correct horse  battery", file.as_slice()).unwrap_err();
-    assert!(matches!(wrong, BackupError::WrongPassphrase));
+    assert_matches!(wrong, BackupError::WrongPassphrase);
     assert_eq!(refused(b""), "it is not a licraft backup");
     assert_eq!(refused(b"#!/bin/sh and so on"), "it is not a licraft backup");
     // The snapshot in the backup has a newer format. It follows the head, and starts with 8 bytes of magic.
@@ -184,5 +185,5 @@ fn a_key_that_does_not_open_the_secrets_is_refused() {
     }
     Backup::read(PASSPHRASE, written(&backup).as_slice()).unwrap();
     backup.sealer = Sealer::generate();
-    assert!(matches!(Backup::read(PASSPHRASE, written(&backup).as_slice()), Err(BackupError::Unsound(_))));
+    assert_matches!(Backup::read(PASSPHRASE, written(&backup).as_slice()), Err(BackupError::Unsound(_)));
 }

@@ -222,6 +222,7 @@ fn watch_stall<T: Send + 'static>(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     #[tokio::test]
     async fn a_stream_ends_only_when_an_answer_is_missing() {
@@ -234,9 +235,9 @@ mod tests {
         assert!(tokio::time::timeout(limit * 5, watched.next()).await.is_err());
         sent.store(1, Ordering::Relaxed);
         tx.send(Ok(7)).unwrap();
-        assert!(matches!(watched.next().await, Some(Ok(7))));
+        assert_matches!(watched.next().await, Some(Ok(7)));
         sent.store(2, Ordering::Relaxed);
-        assert!(matches!(watched.next().await, Some(Err(PeerError::Timeout))));
+        assert_matches!(watched.next().await, Some(Err(PeerError::Timeout)));
         assert!(watched.next().await.is_none());
     }
 }

@@ -405,13 +405,14 @@ pub(super) fn status_to_error(status: &Status) -> PeerError {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     #[test]
     fn a_refusal_that_cannot_be_read_is_reported() {
         let mut metadata = MetadataMap::new();
         metadata.insert_bin(BRANCH, MetadataValue::from_bytes(&[9]));
         let refused = status_to_error(&Status::with_metadata(Code::FailedPrecondition, "another epoch", metadata));
-        assert!(matches!(refused, PeerError::Refused(Refusal::Unreadable { .. })), "{refused}");
+        assert_matches!(refused, PeerError::Refused(Refusal::Unreadable { .. }), "{refused}");
         assert!(refused.to_string().contains("another epoch"), "{refused}");
     }
 

@@ -228,6 +228,7 @@ impl Envelope {
 mod tests {
     use super::*;
     use license::{Command, Millis, RequestId, SealingKeyId};
+    use std::assert_matches;
 
     struct Xor(u8);
 
@@ -270,31 +271,31 @@ mod tests {
         let auth = Xor(1);
         let envelope = Envelope::seal(&batch(), &|body| auth.seal(None, body)).unwrap();
         assert_eq!(envelope.open(leader(3, 1), Some(&auth)).unwrap(), batch());
-        assert!(matches!(envelope.open(leader(4, 1), Some(&auth)), Err(CodecError::WrongTerm { sealed: 3, entry: 4 })));
-        assert!(matches!(envelope.open(leader(4, 1), None), Err(CodecError::WrongTerm { .. })));
+        assert_matches!(envelope.open(leader(4, 1), Some(&auth)), Err(CodecError::WrongTerm { sealed: 3, entry: 4 }));
+        assert_matches!(envelope.open(leader(4, 1), None), Err(CodecError::WrongTerm { .. }));
         let other = envelope.open(leader(3, 2), Some(&auth));
-        assert!(matches!(other, Err(CodecError::WrongNode { sealed: 1, entry: 2 })));
+        assert_matches!(other, Err(CodecError::WrongNode { sealed: 1, entry: 2 }));
     }
 
     #[test]
     fn wrong_mac_format_length_and_trailing_bytes_are_refused() {
         let auth = Xor(1);
         let envelope = Envelope::seal(&batch(), &|body| auth.seal(None, body)).unwrap();
-        assert!(matches!(envelope.open(leader(3, 1), Some(&Xor(2))), Err(CodecError::UnknownKey)));
+        assert_matches!(envelope.open(leader(3, 1), Some(&Xor(2))), Err(CodecError::UnknownKey));
         assert_eq!(envelope.seal_of().unwrap().key, [1; 8]);
         let mut forged = envelope.0.to_vec();
         forged[Seal::LEN - 1] ^= 1;
-        assert!(matches!(Envelope(forged.into()).open(leader(3, 1), Some(&auth)), Err(CodecError::WrongMac)));
+        assert_matches!(Envelope(forged.into()).open(leader(3, 1), Some(&auth)), Err(CodecError::WrongMac));
         assert!(envelope.open(leader(3, 1), None).is_ok(), "a witness has no key");
         let mut newer = envelope.0.to_vec();
         newer[Seal::LEN] = 2;
-        assert!(matches!(Envelope(newer.clone().into()).open(leader(3, 1), Some(&auth)), Err(CodecError::WrongMac)));
+        assert_matches!(Envelope(newer.clone().into()).open(leader(3, 1), Some(&auth)), Err(CodecError::WrongMac));
         let opened = Envelope(newer.into()).open(leader(3, 1), None);
-        assert!(matches!(opened, Err(CodecError::UnknownFormat { found: 2, .. })));
+        assert_matches!(opened, Err(CodecError::UnknownFormat { found: 2, .. }));
         let mut longer = envelope.0.to_vec();
         longer.push(0);
-        assert!(matches!(Envelope(longer.into()).open(leader(3, 1), None), Err(CodecError::TrailingBytes(1))));
-        assert!(matches!(Envelope(Bytes::from_static(b"x")).open(leader(3, 1), None), Err(CodecError::Short { .. })));
+        assert_matches!(Envelope(longer.into()).open(leader(3, 1), None), Err(CodecError::TrailingBytes(1)));
+        assert_matches!(Envelope(Bytes::from_static(b"x")).open(leader(3, 1), None), Err(CodecError::Short { .. }));
     }
 
     #[test]

@@ -13,7 +13,6 @@ use futures::stream;
 use http::{HeaderMap, StatusCode, Uri};
 use license::{Millis, State};
 use parking_lot::Mutex;
-use std::convert::Infallible;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 use web::form::query;
@@ -102,7 +101,7 @@ pub async fn events(Of(app): Of<Arc<App>>, viewer: Extension<Viewer>, headers: H
     Sse::new(stream::unfold(watch, |watch| async { watch.next().await.map(|watch| (event(), watch)) })).into_response()
 }
 
-fn event() -> Result<Event, Infallible> {
+fn event() -> Result<Event, !> {
     Ok(Event::default().data("news"))
 }
 

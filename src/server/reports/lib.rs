@@ -125,7 +125,7 @@ impl<'a> Scope<'a> {
     /// Whether this account, or any, has several virtual accounts here, so that a transfer is possible.
     #[must_use]
     pub fn has_several(&self, account: Option<&str>) -> bool {
-        self.vas.windows(2).any(|two| two[0].0.id == two[1].0.id && account.is_none_or(|name| name == two[0].0.name))
+        self.vas.array_windows().any(|[a, b]| a.0.id == b.0.id && account.is_none_or(|name| name == a.0.name))
     }
 
     pub fn holdings(&self) -> impl Iterator<Item = Holding<'a>> {

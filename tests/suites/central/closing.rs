@@ -1,6 +1,7 @@
 //! Closed accounts: central is informed once, frees the virtual account, and keeps the record.
 
 use super::*;
+use std::assert_matches;
 
 impl Scene {
     fn deactivate(&self) {
@@ -56,7 +57,7 @@ async fn a_closing_by_files_and_its_lost_response_are_the_same_bytes() {
     point_at(&scene.ledger, "");
     scene.deactivate();
     let error = scene.node.close(scene.account, "admin").await.unwrap_err();
-    assert!(matches!(error, UpstreamError::NoCentral), "{error}");
+    assert_matches!(error, UpstreamError::NoCentral, "{error}");
     let asked = scene.node.request(scene.account, "admin").await.unwrap();
     let response = scene.central.post(&asked.document).await.unwrap();
     assert_eq!(scene.bound("Default").await, None);

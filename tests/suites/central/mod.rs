@@ -58,6 +58,7 @@ use machine::wall_clock;
 use pki::jws::{Header, SigningKey};
 use pki::seal::Sealer;
 use pki::{ca, chain};
+use std::assert_matches;
 use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command as Process, Stdio};
@@ -475,7 +476,7 @@ async fn spare_licenses_cover_by_the_rules_of_central() {
         action,
         sender: Default::default(),
     });
-    assert!(matches!(authorized, Outcome::Authorized(a) if a.in_compliance()));
+    assert_matches!(authorized, Outcome::Authorized(a) if a.in_compliance());
     scene.node.synchronize(scene.account, "admin").await.unwrap();
 
     let Reply::Accounts(accounts) = scene.central.ask(Request::ListAccounts).await else { panic!() };
@@ -673,7 +674,7 @@ async fn a_fork_is_refused_and_recorded_and_can_be_readopted() {
     assert_eq!(copy.synchronize(scene.account, "admin").await.unwrap().seq, 1);
     assert_eq!(copy.synchronize(scene.account, "admin").await.unwrap().seq, 2);
     let error = scene.node.synchronize(scene.account, "admin").await.unwrap_err();
-    assert!(matches!(refusal(&error), RefusalReason::Fork | RefusalReason::StaleSequence), "{error}");
+    assert_matches!(refusal(&error), RefusalReason::Fork | RefusalReason::StaleSequence, "{error}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -861,7 +862,7 @@ async fn a_site_cannot_act_as_central_and_another_vendor_cannot_act_as_ours() {
     // The server does not even connect to another vendor's central.
     point_at(&scene.ledger, &other.url());
     let error = scene.node.synchronize(scene.account, "admin").await.unwrap_err();
-    assert!(matches!(error, UpstreamError::Link(LinkError::Unreachable { .. })), "{error}");
+    assert_matches!(error, UpstreamError::Link(LinkError::Unreachable { .. }), "{error}");
     point_at(&scene.ledger, &scene.central.url());
 
     // A response that is signed by the account's own signer. Its chain also ends at the vendor root.
@@ -882,7 +883,7 @@ async fn a_site_cannot_act_as_central_and_another_vendor_cannot_act_as_ours() {
         let header = Header::default().with_chain(chain.iter().map(Vec::as_slice));
         let forged = documents::sign::<SyncResponse>(&documents::text(&body), &key, header).unwrap();
         let error = scene.node.import(&forged, false, "admin").await.unwrap_err();
-        assert!(matches!(error, UpstreamError::Response(_)), "{error}");
+        assert_matches!(error, UpstreamError::Response(_), "{error}");
     }
     assert_eq!(purchased(&scene.ledger, scene.account, "BASE"), 10);
     scene.node.import(&genuine, false, "admin").await.unwrap();
@@ -911,7 +912,7 @@ async fn files_have_the_same_bytes_as_the_network() {
     let by_file = request_account(&scene.ledger, "BY FILE", "Lab");
     point_at(&scene.ledger, "");
     let error = scene.node.approve_account(by_file, "admin").await.unwrap_err();
-    assert!(matches!(error, UpstreamError::NoCentral), "{error}");
+    assert_matches!(error, UpstreamError::NoCentral, "{error}");
     let request = scene.node.registration_request(by_file).unwrap();
     let online = scene.central.post_approved(&request).await;
 
@@ -1058,7 +1059,7 @@ fn a_store_in_use_cannot_be_opened_again() {
     let home = dir.path().join("central");
     let service = Service::create(&home, "Test", None, &operator(), wall_clock()).unwrap();
     let error = Service::open(&home, wall_clock()).unwrap_err();
-    assert!(matches!(&error, CentralError::Store(e) if e.to_string().contains("in use")), "{error}");
+    assert_matches!(&error, CentralError::Store(e) if e.to_string().contains("in use"), "{error}");
     drop(service);
     Service::open(&home, wall_clock()).unwrap();
 }

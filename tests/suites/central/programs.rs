@@ -11,7 +11,7 @@ async fn pages(rest: &Rest, first: &str, member: &str) -> Value {
     while let Some(path) = next {
         let answer = rest.request("GET", &path).send().await.unwrap();
         let link = answer.headers().get("link").map(|link| link.to_str().unwrap());
-        next = link.map(|link| link.strip_prefix("</api/v1").unwrap().strip_suffix(">; rel=\"next\"").unwrap().into());
+        next = link.map(|link| link.strip_circumfix("</api/v1", ">; rel=\"next\"").unwrap().into());
         let body: Value = answer.json().await.unwrap();
         rest.check("GET", &path, None, &body).await;
         let rows = body.as_object().unwrap().values().next().unwrap().as_array().unwrap();

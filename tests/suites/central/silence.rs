@@ -1,6 +1,7 @@
 //! Servers that are silent for 90 days.
 
 use super::*;
+use std::assert_matches;
 
 /// Central without its network, with a clock that the test controls.
 struct Quiet {
@@ -26,7 +27,7 @@ impl Quiet {
 
     async fn approved(self) -> Self {
         let error = self.node.approve_account(self.account, "admin").await.unwrap_err();
-        assert!(matches!(error, UpstreamError::NoCentral), "{error}");
+        assert_matches!(error, UpstreamError::NoCentral, "{error}");
         self.exchange(self.account).await.unwrap();
         self
     }

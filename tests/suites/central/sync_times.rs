@@ -133,7 +133,7 @@ async fn a_denial_causes_synchronizations_that_back_off() {
         shop.new_product_requests(1, tag, count);
         let times = shop.run_until(denied + Millis::DAY).await;
         assert!(times[0] < denied + Millis::MINUTE && (9..=12).contains(&times.len()), "{times:?}");
-        assert!(times.windows(2).all(|pair| pair[1] - pair[0] >= 5 * Millis::MINUTE), "{times:?}");
+        assert!(times.array_windows().all(|[a, b]| b - a >= 5 * Millis::MINUTE), "{times:?}");
 
         shop.new_product_requests(2, tag, count);
         assert!(shop.next_sync().unwrap() <= denied + Millis::DAY + 61 * Millis::MINUTE);

@@ -16,6 +16,7 @@ use proto::admin::{
     Check, CheckResult, DrillReport, FenceDrillReport, InitializeReply, PairingCode, PromoteRequest, PromotionStakes,
     ProvisionRequest, SetAside, SwitchoverReport, SwitchoverRequest,
 };
+use std::assert_matches;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -474,7 +475,7 @@ impl Node {
         let usage = usage.iter().map(|&(tag, count)| (tag.into(), count)).collect();
         let action = InstanceAction::Authorize { usage };
         let numbered = Command::Numbered { instance, number: 1, digest: [1; 32], action, sender: Default::default() };
-        assert!(matches!(self.propose(numbered), Outcome::Authorized(_)));
+        assert_matches!(self.propose(numbered), Outcome::Authorized(_));
     }
 
     /// Registers a product with further devices.

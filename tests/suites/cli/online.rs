@@ -594,7 +594,7 @@ fn events_alerts_sync_settings_doctor() {
     let lines = stdout(&node.run(&["event", "list", "-o", "json"]).success());
     let events: Vec<Value> = lines.lines().map(|l| serde_json::from_str(l).unwrap()).collect();
     assert!(events.iter().any(|e| e["kind"] == "account-approved" && e["account"] == "TEST"));
-    assert!(events.windows(2).all(|w| w[0]["number"].as_u64() < w[1]["number"].as_u64()));
+    assert!(events.array_windows().all(|[a, b]| a["number"].as_u64() < b["number"].as_u64()));
     let last = table(&node, &["event", "list", "--last", "1"]);
     let number = events.last().unwrap()["number"].to_string();
     assert!(last.lines().count() == 1 && last.split_whitespace().next() == Some(number.as_str()), "{last}");

@@ -20,7 +20,7 @@ fn the_minor_version_rises_with_each_data_format() {
 fn minor_versions() -> Vec<(u64, u64)> {
     let names = fs::read_dir("tests/data/golden").unwrap().map(|entry| entry.unwrap().file_name());
     let numbers = names.filter_map(|name| {
-        let (major, minor) = name.to_str()?.strip_prefix("formats-")?.strip_suffix(".txt")?.split_once('.')?;
+        let (major, minor) = name.to_str()?.strip_circumfix("formats-", ".txt")?.split_once('.')?;
         Some((major.parse().unwrap(), minor.parse().unwrap()))
     });
     numbers.collect()

@@ -55,7 +55,7 @@ fn files() -> Vec<File> {
 
 fn subjects() -> Vec<String> {
     let root = std::fs::read_to_string(top().join("src/base/license/lib.rs")).unwrap();
-    root.lines().filter_map(|line| Some(line.strip_prefix("mod ")?.strip_suffix(';')?.to_owned())).collect()
+    root.lines().filter_map(|line| Some(line.strip_circumfix("mod ", ';')?.to_owned())).collect()
 }
 
 #[test]

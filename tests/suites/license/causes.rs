@@ -3,6 +3,7 @@
 use fixtures::rig::*;
 use fixtures::workloads::JobPool;
 use license::*;
+use std::assert_matches;
 
 const TAGS: [&str; 5] = ["A", "B", "C", "D", "E"];
 const END: Millis = Millis((START / Millis::DAY + 100) * Millis::DAY);
@@ -63,10 +64,8 @@ fn a_shortage_that_a_renewal_would_not_end_stays_an_alert_of_its_own() {
     pool.pass(102 * Millis::DAY);
     assert_eq!(groups(&pool.state, &[AlertKind::LicensesExpired])[0].0, 9);
     let own = groups(&pool.state, &[AlertKind::InsufficientLicenses]);
-    assert!(
-        matches!(&own[..], [(1, message)] if message.starts_with("Default uses 5 ") && message.contains(", but has none.")),
-        "{own:?}"
-    );
+    assert_matches!(&own[..], [(1, message)] if message.starts_with("Default uses 5 ") && message.contains(", but has none."),
+        "{own:?}");
 }
 
 #[test]
@@ -85,10 +84,8 @@ fn an_unreachable_central_is_one_cause_for_all_accounts_and_what_they_miss() {
     }
 
     let found = groups(&pool.state, &kinds);
-    assert!(
-        matches!(&found[..], [(6, message)] if message.starts_with("Synchronization with central fails for 3 accounts.")),
-        "{found:?}"
-    );
+    assert_matches!(&found[..], [(6, message)] if message.starts_with("Synchronization with central fails for 3 accounts."),
+        "{found:?}");
     // A reader of one account learns nothing of the others.
     let own = pool.state.alert_groups(|alert| alert.account == Some(accounts[0]));
     assert!(own.len() == 1 && own[0].text().message.starts_with("Synchronization failed: central does not answer."));
@@ -128,5 +125,5 @@ fn a_wrong_clock_is_one_cause() {
     pool.state.apply(Stamp { at, wall: at.plus(200 * Millis::DAY) }, &request, &mut Changes::new());
 
     let found = groups(&pool.state, &[AlertKind::ClockSkew]);
-    assert!(matches!(&found[..], [(3, message)] if message.contains("jumped 200 days ahead")), "{found:?}");
+    assert_matches!(&found[..], [(3, message)] if message.contains("jumped 200 days ahead"), "{found:?}");
 }

@@ -4,6 +4,7 @@ use super::policy::{Server, granted};
 use fixtures::rig::device;
 use license::*;
 use proptest::prelude::*;
+use std::assert_matches;
 
 /// What a product stores.
 #[derive(Clone, Copy, Default)]
@@ -107,7 +108,7 @@ fn each_device_of_a_cluster_has_its_own_chain() {
         links[turn] = server.ask_as(0, &[], from(turn as u64 * 9, links[turn])).link.unwrap();
     }
     assert_eq!(alerts(&server), []);
-    assert!(matches!(server.send(0, 99, &[], from(8, links[0])), Outcome::Refused(_)), "it is not its device");
+    assert_matches!(server.send(0, 99, &[], from(8, links[0])), Outcome::Refused(_), "it is not its device");
 }
 
 proptest! {

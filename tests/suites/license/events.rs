@@ -2,6 +2,7 @@
 
 use fixtures::rig::*;
 use license::*;
+use std::assert_matches;
 
 fn about(rig: &Rig, subject: Subject) -> Vec<&str> {
     rig.state.events(0).filter(|event| event.is_about(subject)).map(|event| event.kind.as_str()).collect()
@@ -172,7 +173,7 @@ fn two_user_names_cannot_differ_only_in_case() {
     };
     apply(Command::UseDataVersion { version: DATA_VERSION });
     let outcome = apply(Command::CreateUser { user: user("Admin") });
-    assert!(matches!(outcome, Outcome::Refused(Refusal { reason: Reason::Exists, .. })), "{outcome:?}");
+    assert_matches!(outcome, Outcome::Refused(Refusal { reason: Reason::Exists, .. }));
 }
 
 /// A state that is checked only on request, because these tests need many commands.

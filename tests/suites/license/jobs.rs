@@ -4,6 +4,7 @@ use super::policy::{Server, because, holding, seats, short};
 use fixtures::rig::*;
 use license::*;
 use proptest::prelude::*;
+use std::assert_matches;
 
 const fn queued(place: u64) -> (u64, Option<Denial>) {
     (0, Some(Denial::Queued { place }))
@@ -158,7 +159,7 @@ fn a_token_limits_the_jobs_at_once_which_hold_only_seats_and_vanish() {
     assert_eq!([0, 1, 1, 2].map(|n| server.start_job(n)), [Ok(()), Ok(()), Ok(()), Err(Reason::TokenExhausted)]);
     assert_eq!(short(&server.ask_as(0, &[("BASE", 3), (TAGS[1], 1)], holding(0))), (3, Some(Denial::NotASeat)));
     let borrowed = server.send(0, 2, &[("BASE", 3)], Sender { borrow_days: Some(1), ..holding(3) });
-    assert!(matches!(borrowed, Outcome::Refused(_)));
+    assert_matches!(borrowed, Outcome::Refused(_));
     for (silence, left) in [(66_999, (6, 3)), (67_000, (4, 0))] {
         [0, 1].into_iter().for_each(|job| server.no_word(job, silence));
         assert_eq!((server.state.instance_count(), server.in_use()), left);

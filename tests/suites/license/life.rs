@@ -2,6 +2,7 @@
 
 use fixtures::rig::*;
 use license::*;
+use std::assert_matches;
 
 fn days(n: u64) -> u64 {
     n * Millis::DAY
@@ -47,7 +48,7 @@ fn the_next_contact_depends_on_compliance_and_an_authorization_lapses_after_its_
     pass(&mut rig, days(1));
     assert_eq!((rig.state.instance_count(), in_use(&rig, va), lapsed(&rig)), (0, 0, 1));
     let gone = rig.numbered(instance, 4, InstanceAction::RenewAuthorization);
-    assert!(matches!(gone, Outcome::Refused(r) if r.reason == Reason::InstanceUnknown));
+    assert_matches!(gone, Outcome::Refused(r) if r.reason == Reason::InstanceUnknown);
     // The server has deleted the instance, so the product registers as a new one.
     let token = rig.token(va, 0, false);
     let again = rig.registered(token, 1, 1);
@@ -90,11 +91,11 @@ fn a_certificate_expires_unless_renewed_but_not_during_a_server_outage() {
     // Day 360. The server is off until day 370.
     rig.now += days(10);
     rig.run(Command::Resume { node_id: 1, term: 2, cause: "power returned".into(), planned: true, gap_ms: 0 });
-    assert!(matches!(renew(&mut rig, keen, 14), Outcome::Authorized(_)));
-    assert!(matches!(renew(&mut rig, late, 14), Outcome::Authorized(_)), "one day to renew after the outage");
+    assert_matches!(renew(&mut rig, keen, 14), Outcome::Authorized(_));
+    assert_matches!(renew(&mut rig, late, 14), Outcome::Authorized(_), "one day to renew after the outage");
     pass(&mut rig, days(1));
-    assert!(matches!(renew(&mut rig, late, 15), Outcome::Refused(r) if r.reason == Reason::CertificateExpired));
-    assert!(matches!(renew(&mut rig, keen, 15), Outcome::Authorized(_)));
+    assert_matches!(renew(&mut rig, late, 15), Outcome::Refused(r) if r.reason == Reason::CertificateExpired);
+    assert_matches!(renew(&mut rig, keen, 15), Outcome::Authorized(_));
 }
 
 #[test]
@@ -141,7 +142,7 @@ fn a_long_server_outage_costs_no_product_its_license() {
     rig.run(Command::Resume { node_id: 1, term: 9, cause: "start".into(), planned: true, gap_ms: 0 });
     for (hour, instance) in (1..).zip(&instances[..2]) {
         pass(&mut rig, hour * Millis::HOUR);
-        assert!(matches!(rig.numbered(*instance, 2, InstanceAction::RenewAuthorization), Outcome::Authorized(_)));
+        assert_matches!(rig.numbered(*instance, 2, InstanceAction::RenewAuthorization), Outcome::Authorized(_));
     }
     // Another change of the active node starts the day again.
     pass(&mut rig, 20 * Millis::HOUR);
@@ -169,7 +170,7 @@ fn registering_with_the_token_of_another_virtual_account_moves_the_product_there
     let back = rig.registered(token, 1, 1);
     assert_eq!((rig.state.instance_count(), back.va, in_use(&rig, lab)), (1, va, 0));
     let old = rig.numbered(moved.instance, 2, InstanceAction::RenewAuthorization);
-    assert!(matches!(old, Outcome::Refused(r) if r.reason == Reason::InstanceUnknown));
+    assert_matches!(old, Outcome::Refused(r) if r.reason == Reason::InstanceUnknown);
 }
 
 // ---- products that are clusters themselves ----
@@ -255,7 +256,7 @@ fn one_device_of_a_product_cluster_registers_for_all() {
     rig.run(Command::RevokeToken { token: id });
     assert!(repeated(for_all(&mut rig, token, 1, 1, &[3, 4])));
     let other = for_all(&mut rig, token, 1, 1, &[3]);
-    assert!(matches!(other, Outcome::Refused(r) if r.reason == Reason::TokenRevoked));
+    assert_matches!(other, Outcome::Refused(r) if r.reason == Reason::TokenRevoked);
     assert_eq!(serials(&rig, cluster), ["SN1", "SN3", "SN4"]);
     let token = rig.token(va, 0, false);
 

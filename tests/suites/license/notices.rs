@@ -4,6 +4,7 @@ use super::directory::person;
 use super::policy::Server;
 use fixtures::rig::*;
 use license::*;
+use std::assert_matches;
 use std::collections::BTreeMap;
 
 pub fn receiver(name: &str) -> Receiver {
@@ -172,6 +173,6 @@ fn the_secrets_of_receivers_settings_and_directory_users_are_resealed() {
     assert_eq!(server.state.settings().secrets["ldap-bind-password"], new(3));
     assert_eq!(server.state.user("ann").unwrap().directory.as_ref().unwrap().token, Some(new(4)));
     for command in commands {
-        assert!(matches!(server.run(command.clone()), Outcome::Refused(_)), "the old key is gone: {command:?}");
+        assert_matches!(server.run(command.clone()), Outcome::Refused(_), "the old key is gone: {command:?}");
     }
 }

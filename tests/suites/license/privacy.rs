@@ -4,6 +4,7 @@ use super::policy::checked;
 use fixtures::rig::*;
 use fixtures::workloads::{JobPool, TAG};
 use license::*;
+use std::assert_matches;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Each user with their host. The first one has more spellings.
@@ -324,6 +325,6 @@ fn only_a_new_server_has_a_period_and_it_must_be_a_number_of_days() {
     let mut pool = JobPool::new(1);
     for bad in ["1101", "-1", "a year"] {
         let command = setting(&pool, Settings::NAME_RETENTION, bad);
-        assert!(matches!(run_checked(&mut pool, command), Outcome::Refused(_)), "{bad}");
+        assert_matches!(run_checked(&mut pool, command), Outcome::Refused(_), "{bad}");
     }
 }

@@ -41,6 +41,7 @@ use fixtures::steps::steps;
 use license::*;
 use proptest::prelude::*;
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
+use std::assert_matches;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -274,15 +275,13 @@ fn a_lost_answer_is_repeated_unchanged() {
     assert!(!rig.state.authorization(a).unwrap().in_compliance(), "the other instance made the pool short");
     assert_eq!(rig.authorize(a, 1, &[("BASE", 1)]), first);
     let stale = rig.numbered(a, 0, InstanceAction::RenewAuthorization);
-    assert!(matches!(stale, Outcome::Refused(Refusal { reason: Reason::StaleRequest { current: 1 }, .. })));
+    assert_matches!(stale, Outcome::Refused(Refusal { reason: Reason::StaleRequest { current: 1 }, .. }));
     let (digest, action) = ([9; 32], InstanceAction::RenewAuthorization);
     let command = Command::Numbered { instance: a, number: 1, digest, action, sender: Default::default() };
     assert_eq!(rig.refused(command), Reason::RequestMismatch { current: 1 });
     // Refusals are also stored, and change nothing.
     let refused = rig.numbered(a, 2, authorize(&[("NOBODY", 1)]));
-    assert!(
-        matches!(&refused, Outcome::Refused(r) if r.reason == Reason::LicenseUnknown && r.message.contains("NOBODY"))
-    );
+    assert_matches!(&refused, Outcome::Refused(r) if r.reason == Reason::LicenseUnknown && r.message.contains("NOBODY"));
     assert_eq!(rig.numbered(a, 2, authorize(&[("NOBODY", 1)])), refused);
     assert_eq!(rig.state.instance(a).unwrap().usage.len(), 1);
     assert_eq!(rig.numbered(a, 3, InstanceAction::Deregister), Outcome::Deregistered);
@@ -522,7 +521,7 @@ fn an_account_from_its_request_to_its_deletion() {
     assert_eq!(rig.refused(Command::DeleteAccount { account }), Reason::State);
     rig.run(Command::DeactivateAccount { account, reason: "moved".into() });
     let refused = rig.numbered(instance, 3, InstanceAction::RenewAuthorization);
-    assert!(matches!(refused, Outcome::Refused(r) if r.reason == Reason::AccountInactive));
+    assert_matches!(refused, Outcome::Refused(r) if r.reason == Reason::AccountInactive);
     assert_eq!(rig.refused(Command::DeleteAccount { account }), Reason::NotEmpty);
     rig.run(Command::RemoveInstance { instance });
     assert_eq!(rig.refused(Command::DeleteAccount { account }), Reason::State, "central does not know yet");
@@ -551,7 +550,7 @@ fn an_export_controlled_license_needs_a_token_that_allows_it() {
     let (plain, export) = (rig.token(va, 0, false), rig.token(va, 0, true));
     let (a, b) = (rig.registered(plain, 1, 1).instance, rig.registered(export, 2, 1).instance);
     let refused = rig.numbered(a, 1, authorize(&[("BASE", 1), ("EXPORT", 1)]));
-    assert!(matches!(refused, Outcome::Refused(r) if r.reason == Reason::ExportControlled));
+    assert_matches!(refused, Outcome::Refused(r) if r.reason == Reason::ExportControlled);
     assert!(rig.state.instance(a).unwrap().usage.is_empty());
     assert!(rig.authorize(b, 1, &[("EXPORT", 1)]).export_controlled);
 }

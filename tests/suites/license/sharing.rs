@@ -4,6 +4,7 @@ use super::vendors::Site;
 use fixtures::rig::*;
 use fixtures::workloads::{JobPool, TAG};
 use license::*;
+use std::assert_matches;
 
 const FIRST: VendorId = VendorId::FIRST;
 
@@ -37,7 +38,7 @@ fn a_new_vendor_sees_no_demand_until_it_is_shared() {
 
     site.run(Command::RemoveVendor { vendor: second });
     let outcome = site.run(share(second, true));
-    assert!(matches!(outcome, Outcome::Refused(Refusal { reason: Reason::NotFound, .. })), "{outcome:?}");
+    assert_matches!(outcome, Outcome::Refused(Refusal { reason: Reason::NotFound, .. }));
 }
 
 #[test]

@@ -3,6 +3,7 @@
 use super::policy::*;
 use fixtures::rig::*;
 use license::*;
+use std::assert_matches;
 
 pub const fn day(n: u64) -> Millis {
     Millis(START + n * Millis::DAY)
@@ -356,8 +357,8 @@ fn a_token_takes_no_device_that_reports_in_another_virtual_account() {
     let Command::Register { udi, certificate, .. } = own.clone() else { panic!() };
     let report = Report { udi, key_hash: certificate.key_hash, va: Some(server.vas[1]), ..Report::default() };
     assert_eq!(server.run(Command::Report(report.into())), Outcome::Done);
-    assert!(matches!(server.run(other), Outcome::Refused(Refusal { reason: Reason::DeviceRegistered, .. })));
-    assert!(matches!(server.run(own), Outcome::Registered(_)));
+    assert_matches!(server.run(other), Outcome::Refused(Refusal { reason: Reason::DeviceRegistered, .. }));
+    assert_matches!(server.run(own), Outcome::Registered(_));
 }
 
 #[test]

@@ -6,6 +6,7 @@ mod waits;
 
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
+use std::assert_matches;
 use std::collections::BTreeSet;
 use std::fs;
 use std::os::unix::process::{CommandExt, ExitStatusExt};
@@ -54,7 +55,7 @@ impl Job {
     /// As a scheduler does.
     fn signal_all(&self, signal: Signal) {
         for pid in self.processes() {
-            assert!(matches!(kill_process(pid, signal), Ok(()) | Err(rustix::io::Errno::SRCH)));
+            assert_matches!(kill_process(pid, signal), Ok(()) | Err(rustix::io::Errno::SRCH));
         }
     }
 

@@ -2,6 +2,7 @@
 
 use super::*;
 use http::header::{ACCEPT_ENCODING, CONTENT_ENCODING};
+use std::assert_matches;
 
 /// The account TEST has 40 of Base in Default, and 34 in use in TEST2. OTHER uses 34 and has none.
 struct Scene {
@@ -358,7 +359,7 @@ async fn reports_have_exact_numbers_over_several_days() {
 
     scene.ask(&[("regid.base", 34), ("unknown", 1)]);
     let refusals = scene.rows("/reports/refusals?").await;
-    assert!(matches!(&refusals[..], [one] if one.contains("TEST did not receive a license.")), "{refusals:?}");
+    assert_matches!(&refusals[..], [one] if one.contains("TEST did not receive a license."), "{refusals:?}");
     assert_eq!(scene.rows("/reports/refusals?until=2026-12-01").await, [""; 0]);
 }
 

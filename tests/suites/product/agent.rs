@@ -7,6 +7,7 @@ use license::{Command, Millis, Outcome};
 use pki::ca::Authority;
 use product::Serving;
 use raft::Ledger;
+use std::assert_matches;
 use std::path::Path;
 use std::time::Duration;
 use tempfile::TempDir;
@@ -66,7 +67,7 @@ async fn from_evaluation_to_deregistration() {
     let mut agent = open(dir.path(), settings(&site, &[&node]));
     let status = agent.status();
     assert_eq!(status.registration, "Unregistered: evaluation, 90 days left");
-    assert!(matches!(agent.request(want(&[(BASE, 1)])).await, Err(AgentError::NotRegistered)));
+    assert_matches!(agent.request(want(&[(BASE, 1)])).await, Err(AgentError::NotRegistered));
 
     agent.register(TOKEN).await.unwrap();
     let status = agent.status();
@@ -94,7 +95,7 @@ async fn from_evaluation_to_deregistration() {
     let status = agent.status();
     assert!(status.authorization.starts_with("Authorized (20"), "{}", status.authorization);
     assert_eq!((status.licenses.len(), status.enforcement_date), (1, None));
-    assert!(matches!(agent.release(&["NOT_HELD".into()]).await, Err(AgentError::NotHeld { .. })));
+    assert_matches!(agent.release(&["NOT_HELD".into()]).await, Err(AgentError::NotHeld { .. }));
     agent.renew().await.unwrap();
     agent.renew_id(false).await.unwrap();
     agent.renew_id(true).await.unwrap();
@@ -149,7 +150,7 @@ async fn an_outage_costs_no_licenses_and_the_open_request_is_completed_afterward
 
     let mut agent = agent.with_patience(Duration::from_millis(300));
     let error = agent.renew_id(true).await.unwrap_err();
-    assert!(matches!(error, AgentError::Unreachable { .. }), "{error}");
+    assert_matches!(error, AgentError::Unreachable { .. }, "{error}");
     let status = agent.status();
     assert_eq!((&status.authorization, &status.licenses), (&held.authorization, &held.licenses));
     assert!(status.last_failure.unwrap().contains(&port.to_string()));
@@ -299,7 +300,7 @@ async fn a_job_does_not_return_to_a_restored_server_as_a_lasting_product() {
     let site = Site::new();
     let node = site.serve().await;
     let command = site.token_command(site.va, "for-jobs", 0, 30, false).into();
-    assert!(matches!(site.ledger.apply(Command::ForJobs { command }), Outcome::Created(_)));
+    assert_matches!(site.ledger.apply(Command::ForJobs { command }), Outcome::Created(_));
     for renews_id in [false, true] {
         let (backup, dir) = (site.ledger.state(), tempfile::tempdir().unwrap());
         let mut job = Agent::open(dir.path(), settings(&site, &[&node]), Some(product("JOB"))).unwrap();
@@ -342,7 +343,7 @@ async fn signed_refusals_are_decisions_of_the_server_and_unsigned_errors_are_not
     agent.request(want(&[(BASE, 2)])).await.unwrap();
     let dir = tempfile::tempdir().unwrap();
     let error = open(dir.path(), settings(&site, &[&node])).register("no-such-token").await.unwrap_err();
-    assert!(matches!(&error, AgentError::Unsigned(p) if p.code == "token-unknown"), "{error}");
+    assert_matches!(&error, AgentError::Unsigned(p) if p.code == "token-unknown", "{error}");
     node.stop().await;
 }
 
@@ -358,7 +359,7 @@ async fn only_the_pinned_root_is_trusted() {
         let wrong = Settings { root: Some(pin), ..settings(&site, &[&node]) };
         let mut agent = open(dir.path(), wrong).with_patience(Duration::from_millis(100));
         let error = agent.register(TOKEN).await.unwrap_err();
-        assert!(matches!(&error, AgentError::Mismatch(why) if why.contains("trusted")), "{error}");
+        assert_matches!(&error, AgentError::Mismatch(why) if why.contains("trusted"), "{error}");
         assert!(agent.status().registration.starts_with("Unregistered"));
     }
     // The server has registered the device each time.

@@ -10,6 +10,7 @@ use pki::jws::{Algorithm, Header, Jws, SigningKey};
 use product::Serving;
 use raft::Ledger;
 use serde_json::json;
+use std::assert_matches;
 
 fn key() -> SigningKey {
     SigningKey::generate(Algorithm::EdDsa).unwrap()
@@ -281,7 +282,7 @@ async fn an_unknown_instance_receives_a_signed_answer_only_if_it_names_the_signe
         action: license::InstanceAction::RenewAuthorization,
         sender: Default::default(),
     };
-    assert!(matches!(site.ledger.apply(look), license::Outcome::Refused(_)));
+    assert_matches!(site.ledger.apply(look), license::Outcome::Refused(_));
     assert_eq!(site.records(), before);
     node.stop().await;
 }

@@ -7,6 +7,7 @@ use client::{Agent, AgentError, DeviceMember, Product, Settings, Status};
 use license::{CERTIFICATE_BACKDATE, Command, InstanceId, Millis, Outcome, VirtualAccountId};
 use product::Serving;
 use raft::Ledger;
+use std::assert_matches;
 use std::time::Duration;
 use testkit::proxy::Proxy;
 use tokio_util::sync::CancellationToken;
@@ -453,7 +454,7 @@ async fn an_agent_without_licenses_says_since_when_no_server_answers() {
     node.become_(Serving::Standby { active: None });
     let mut agent = agent.with_patience(Duration::ZERO);
     let error = agent.request(want(&[(BASE, 1)])).await.unwrap_err();
-    assert!(matches!(error, AgentError::Unreachable { .. }), "{error}");
+    assert_matches!(error, AgentError::Unreachable { .. }, "{error}");
     assert!(agent.status().outage.unwrap().starts_with("No server has answered since 20"));
     node.become_(Serving::Active);
     // A refusal is an answer.

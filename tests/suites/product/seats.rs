@@ -12,6 +12,7 @@ use pki::jws::{Algorithm, SigningKey};
 use product::Serving;
 use raft::Ledger;
 use serde_json::{Value, json};
+use std::assert_matches;
 use std::time::{Duration, Instant};
 use tempfile::TempDir;
 use tokio_util::sync::CancellationToken;
@@ -125,7 +126,7 @@ async fn a_seat_that_is_being_freed_is_not_renewed() {
     let held = site.ledger.observer.hold.write().await;
     tokio::time::timeout(Duration::from_secs(60), site.ledger.observer.held.notified()).await.unwrap();
     let error = agent.renew_seats().await.unwrap_err();
-    assert!(matches!(&error, AgentError::Unreachable { last, .. } if last.ends_with("(unavailable)")), "{error}");
+    assert_matches!(&error, AgentError::Unreachable { last, .. } if last.ends_with("(unavailable)"), "{error}");
     assert_eq!(site.in_use(BASE), 1);
     drop(held);
     until(|| site.in_use(BASE) == 0).await;

@@ -11,6 +11,7 @@ use pki::ca::{Authority, Leaf, Purpose, certificates_pem, csr};
 use pki::jws::{Algorithm, SigningKey};
 use pki::seal::Sealer;
 use pki::tls::{Identity, ServerTls};
+use std::assert_matches;
 
 use ledger::{self, Ledger, MemoryLedger, Observer, ProposeError};
 use product::{ProductContext, Routers, Serving, ServingGuard, routers, token_hash};
@@ -201,7 +202,7 @@ impl Site {
         export_controlled: bool,
     ) {
         let command = self.token_command(va, token, max_uses, expires_days, export_controlled);
-        assert!(matches!(self.ledger.apply(command), Outcome::Created(_)));
+        assert_matches!(self.ledger.apply(command), Outcome::Created(_));
     }
 
     pub fn token_command(

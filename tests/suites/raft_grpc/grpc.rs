@@ -14,6 +14,7 @@ use raft::proto::raft_client::RaftClient;
 use raft::proto::raft_streams_client::RaftStreamsClient;
 use raft::*;
 use rustls::ClientConfig;
+use std::assert_matches;
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
 use std::sync::Arc;
@@ -205,7 +206,7 @@ impl Cluster {
 
     pub async fn create(&self, name: &str) {
         let outcome = self.propose(request_account(name)).await;
-        assert!(matches!(outcome, Outcome::Created(_)), "{name}: {outcome:?}");
+        assert_matches!(outcome, Outcome::Created(_), "{name}: {outcome:?}");
     }
 
     pub fn has(&self, id: u64, name: &str) -> bool {

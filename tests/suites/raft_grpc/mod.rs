@@ -9,6 +9,7 @@ use openraft::storage::{RaftLogReader, RaftLogStorage};
 use pki::ca::Authority;
 use pki::tls::{NodeTls, client_config};
 use raft::{KEEP_BEHIND_SNAPSHOT, ReplicaOptions};
+use std::assert_matches;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
@@ -63,7 +64,7 @@ async fn a_newcomer_behind_the_purged_log_gets_a_snapshot() {
     }
     // openraft deletes a thousand entries at a time. A refused command is also an entry.
     for _ in 0..KEEP_BEHIND_SNAPSHOT + 1_100 {
-        assert!(matches!(cluster.propose(request_account("account 0")).await, Outcome::Refused(_)));
+        assert_matches!(cluster.propose(request_account("account 0")).await, Outcome::Refused(_));
     }
     let first = cluster.nodes[&1].replica.clone();
     first.take_snapshot().await.unwrap();

@@ -10,6 +10,7 @@ use openraft::EntryPayload;
 use raft::Ballot;
 use raft::*;
 use sim::*;
+use std::assert_matches;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 use store::{Batch, Entry, Envelope, LeaderId, LogId, NodeInfo, Vote, write_snapshot};
@@ -56,7 +57,7 @@ async fn a_switchover_dismisses_those_who_wait_for_a_heartbeat() {
     let ledger = replica.ledger();
     let (result, mut early) = tokio::sync::oneshot::channel();
     let renewal = async { result.send(ledger.confirm().await).unwrap() };
-    let remove_address = async { assert!(matches!(early.try_recv(), Ok(Err(ProposeError::NotActive { .. })))) };
+    let remove_address = async { assert_matches!(early.try_recv(), Ok(Err(ProposeError::NotActive { .. }))) };
     futures::future::join(renewal, replica.transfer_to(3 - active, remove_address)).await.1.unwrap();
     sim.end().await;
 }
@@ -103,10 +104,10 @@ async fn a_witness_with_the_longest_log_hands_over() {
     sim.until("node 2 serves", Duration::from_secs(30), |s| s.nodes[&2].replica.guard().serving_until().is_some())
         .await;
     assert_eq!(sim.nodes[&3].replica.guard().serving_until(), None, "a witness serves");
-    assert!(matches!(
+    assert_matches!(
         sim.nodes[&3].replica.ledger().propose(0, "tester", request_account("x")).await,
         Err(ProposeError::NotActive { .. })
-    ));
+    );
     create(&sim, "after").await.unwrap();
     check_told(&sim, &told);
     sim.end().await;
@@ -145,7 +146,7 @@ async fn a_restarted_voter_takes_part_in_no_election_for_one_lease() {
         None
     };
     for answer in within_the_lease.expect("no restart was quick enough") {
-        assert!(matches!(answer, Err(PeerError::Refused(Refusal::JustStarted))), "{answer:?}");
+        assert_matches!(answer, Err(PeerError::Refused(Refusal::JustStarted)));
     }
     let inbound = sim.net.inbound(voter).unwrap();
     let deadline = Instant::now() + Duration::from_secs(5);
@@ -301,10 +302,8 @@ async fn a_planned_hand_over_loses_nothing() {
     println!("handed over in {gap:?}");
     sim.until("node 2 serves", Duration::from_secs(30), |s| s.nodes[&2].replica.guard().serving_until().is_some())
         .await;
-    assert!(matches!(
-        first.ledger().propose(0, "tester", request_account("x")).await,
-        Err(ProposeError::NotActive { active: Some(name) }) if name == "node-2"
-    ));
+    assert_matches!(first.ledger().propose(0, "tester", request_account("x")).await,
+        Err(ProposeError::NotActive { active: Some(name) }) if name == "node-2");
     check_told(&sim, &BTreeMap::from([("kept".to_owned(), id)]));
     sim.end().await;
 }
@@ -332,7 +331,7 @@ async fn a_command_after_a_burst_does_not_wait_for_callers_that_do_not_return() 
         let create = |name: usize| ledger.propose(0, "tester", request_account(&format!("account-{round}-{name}")));
         futures::future::try_join_all((1..=32).map(create)).await.unwrap();
         let alone = tokio::time::timeout(Duration::from_secs(30), create(0)).await.expect("it still waits");
-        assert!(matches!(alone, Ok(Outcome::Created(_))), "{alone:?}");
+        assert_matches!(alone, Ok(Outcome::Created(_)));
     }
     sim.end().await;
 }
@@ -348,7 +347,7 @@ async fn a_hand_over_completes_the_commands_that_wait_for_others() {
     assert!(futures::poll!(waiting.as_mut()).is_pending());
     first.transfer_to(2, async {}).await.unwrap();
     let outcome = waiting.await;
-    assert!(matches!(outcome, Ok(Outcome::Created(_))), "{outcome:?}");
+    assert_matches!(outcome, Ok(Outcome::Created(_)));
     sim.end().await;
 }
 
@@ -463,8 +462,8 @@ async fn only_members_may_call_and_only_for_themselves() {
     let header = Header { from: 1, to: 2, cluster: CLUSTER.into(), epoch: EPOCH, timings: sim.timings };
     assert_eq!(inbound.check(&header), Ok(()));
     let check = |header: Header| inbound.check(&header).unwrap_err();
-    assert!(matches!(check(Header { cluster: "other".into(), ..header.clone() }), Refusal::Cluster { .. }));
-    assert!(matches!(check(Header { to: 1, ..header.clone() }), Refusal::NotMe { .. }));
+    assert_matches!(check(Header { cluster: "other".into(), ..header.clone() }), Refusal::Cluster { .. });
+    assert_matches!(check(Header { to: 1, ..header.clone() }), Refusal::NotMe { .. });
     let epoch = store::Epoch { counter: 2, id: 1 };
     // The refusal also describes its own part of the cluster.
     let told = match check(Header { epoch, ..header.clone() }) {
@@ -473,7 +472,7 @@ async fn only_members_may_call_and_only_for_themselves() {
     };
     assert_eq!(told, sim.nodes[&2].replica.branch());
     let timings = Timings { election_max_ms: 301, ..sim.timings };
-    assert!(matches!(check(Header { timings, ..header.clone() }), Refusal::Timing { .. }));
+    assert_matches!(check(Header { timings, ..header.clone() }), Refusal::Timing { .. });
     // Node 3 is removed. It may call until it has lost its vote.
     let first = sim.nodes[&1].replica.clone();
     let NodeInfo { name, public_address, cluster_address, witness } = info(3, true);
@@ -496,9 +495,9 @@ async fn only_members_may_call_and_only_for_themselves() {
         matches!(refused, Err(Refusal::Removed(told)) if (told.fact.node, &*told.fact.by) == (3, "ann"))
     })
     .await;
-    assert!(matches!(first.membership().add_learner(3, info(3, true)).await, Err(MembershipError::UsedId(3))));
+    assert_matches!(first.membership().add_learner(3, info(3, true)).await, Err(MembershipError::UsedId(3)));
     let vote = Vote { leader_id: LeaderId { term: 99, node_id: 1 }, committed: true };
     let append = Append { vote, prev_log_id: None, entries: vec![], leader_commit: None };
-    assert!(matches!(inbound.append(3, append).await, Err(PeerError::Refused(Refusal::NotYours { .. }))));
+    assert_matches!(inbound.append(3, append).await, Err(PeerError::Refused(Refusal::NotYours { .. })));
     sim.end().await;
 }

@@ -14,7 +14,6 @@ use proto::admin::VirtualAccountRef;
 use proto::admin::virtual_accounts_server::VirtualAccounts;
 use raft::Ledger;
 use serde_json::{Value, json};
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
@@ -186,7 +185,7 @@ fn a_body_is_read_before_an_early_refusal() {
         let counted = read.clone();
         let pieces = (0..PIECES).map(move |_| {
             counted.fetch_add(1, Ordering::Relaxed);
-            Ok::<_, Infallible>(vec![b' '; 4096])
+            Ok::<_, !>(vec![b' '; 4096])
         });
         let request = Request::builder().method(method).uri(path).header(AUTHORIZATION, format!("Bearer {token}"));
         let request = request.header(CONTENT_TYPE, kind).extension(Peer("192.0.2.7:50000".parse().unwrap()));
@@ -223,7 +222,7 @@ fn a_slow_body_is_refused_and_credentials_are_short() {
         let request = Request::post(path).header(AUTHORIZATION, format!("Bearer {token}"));
         let request = request.header(CONTENT_TYPE, "application/json");
         let request = request.extension(Peer("192.0.2.7:50000".parse().unwrap()));
-        let without_end = iter([Ok::<_, Infallible>("{")]).chain(pending());
+        let without_end = iter([Ok::<_, !>("{")]).chain(pending());
         let answer = api.router.clone().oneshot(request.body(Body::from_stream(without_end)).unwrap());
         async move { assert_eq!(answer.await.unwrap().status().as_u16(), status, "{path}") }
     });

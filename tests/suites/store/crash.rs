@@ -7,6 +7,7 @@
 use super::child::{CANNOT_OPEN, DONE, FATAL, LOW, Promises, Said, Worker};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
+use std::assert_matches;
 use std::path::Path;
 use std::sync::{Arc, Mutex};
 use testkit::disk::Disk;
@@ -145,7 +146,7 @@ fn a_full_disk_refuses_work_early_and_heals() {
 
     // The free space falls below the reserve while the store runs. It refuses work before anything fails.
     let mut worker = Worker::start(&data, 1, u64::MAX, 256 << 20);
-    assert!(matches!(worker.next(), Some(Said::Open { .. })));
+    assert_matches!(worker.next(), Some(Said::Open { .. }));
     let used = shared.lock().unwrap().used();
     shared.lock().unwrap().capacity = used + (200 << 20);
     let (_, status) = listen(&mut worker, &mut promises).unwrap();
@@ -153,7 +154,7 @@ fn a_full_disk_refuses_work_early_and_heals() {
 
     // Without free space and without a reserve, the store reports the failure and acknowledges nothing.
     let mut worker = Worker::start(&data, 2, u64::MAX, 0);
-    assert!(matches!(worker.next(), Some(Said::Open { .. })));
+    assert_matches!(worker.next(), Some(Said::Open { .. }));
     shared.lock().unwrap().capacity = 0;
     let (heard, status) = listen(&mut worker, &mut promises).unwrap();
     assert_eq!(status, Some(FATAL), "{:?}", heard.last());
@@ -161,7 +162,7 @@ fn a_full_disk_refuses_work_early_and_heals() {
     // The store does not start now, and says why.
     let (heard, status) = listen(&mut Worker::start(&data, 3, 1, 0), &mut promises).unwrap();
     assert_eq!(status, Some(CANNOT_OPEN));
-    assert!(matches!(&heard[..], [Said::Other(why)] if why.contains("make room")), "{heard:?}");
+    assert_matches!(&heard[..], [Said::Other(why)] if why.contains("make room"), "{heard:?}");
 
     shared.lock().unwrap().capacity = 1 << 30;
     settle(NODE, &data, &mut promises).unwrap();

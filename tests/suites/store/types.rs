@@ -47,7 +47,7 @@ fn named(kind: &Type) -> String {
     // Without the spaces that the tokens have.
     let name = unqualified(&kind.to_token_stream().to_string().replace(' ', ""));
     // These types are stored in the same way.
-    match (name.strip_prefix("Rare<").and_then(|rest| rest.strip_suffix('>')), name.as_str()) {
+    match (name.strip_circumfix("Rare<", '>'), name.as_str()) {
         (Some(item), _) => format!("Box<[{item}]>"),
         (_, "SmolStr") => "String".into(),
         (_, "Subjects") => "Vec<Subject>".into(),

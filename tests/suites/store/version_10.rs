@@ -4,6 +4,7 @@ use super::results::{Requests, pinned};
 use super::version_6::Server;
 use fixtures::rig::{authorize, complete, create_token, entitlement, perpetual, register};
 use license::*;
+use std::assert_matches;
 
 pub fn requests() -> Vec<Requests> {
     let mut all = vec![bridged(10).0, super::version_9::shortages(10).0, ended(), private(), holds()];
@@ -184,8 +185,8 @@ fn first_request() -> Requests {
     let request = Command::Numbered { instance: InstanceId(0), number: 1, digest: [9; 32], action, sender };
     let command =
         Command::WithFirstRequest { registration: register(token, 61, certificate).into(), request: request.into() };
-    assert!(matches!(server.run(command.clone()), Outcome::Authorized(granted) if granted.licenses[0].count == 2));
-    assert!(matches!(server.run(command), Outcome::Registered(Registered { repeated: true, .. })));
+    assert_matches!(server.run(command.clone()), Outcome::Authorized(granted) if granted.licenses[0].count == 2);
+    assert_matches!(server.run(command), Outcome::Registered(Registered { repeated: true, .. }));
     server.requests
 }
 

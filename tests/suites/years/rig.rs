@@ -13,6 +13,7 @@ use license::{
 };
 use pki::seal::Sealer;
 use product::{Files, ProductContext, Serving, router, token_hash};
+use std::assert_matches;
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
@@ -124,7 +125,7 @@ impl Rig {
     fn register_account(&self) {
         self.ask(Request::CreateAccount { smart_account: "Example".into(), virtual_accounts: vec!["Site".into()] });
         let error = self.runtime.block_on(self.upstream.approve_account(self.account, "admin")).unwrap_err();
-        assert!(matches!(error, UpstreamError::NoCentral), "{error}");
+        assert_matches!(error, UpstreamError::NoCentral, "{error}");
         self.central.answer(&self.upstream.registration_request(self.account).unwrap()).unwrap_err();
         let Reply::Registrations(rows) = self.ask(Request::ListRegistrations) else { panic!() };
         self.ask(Request::ApproveRegistration { id: rows[0].id.clone() });

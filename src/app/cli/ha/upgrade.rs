@@ -178,7 +178,7 @@ fn conclude(context: &Context, status: &ClusterStatus) {
         true => "Each node runs its installed binary.",
         false => "Another binary was installed in the meantime. Repeat the command to start it.",
     });
-    if status.nodes.windows(2).any(|pair| pair[0].release() != pair[1].release()) {
+    if status.nodes.array_windows().any(|[a, b]| a.release() != b.release()) {
         context.say("The nodes have different releases: install the same one on all, and repeat the command.");
     }
     if let Some(upgrade) = &status.upgrade {

@@ -36,7 +36,7 @@ pub fn parse(typed: &[String]) -> Result<Vec<String>, AdminError> {
 }
 
 fn spelled(text: &str) -> Option<String> {
-    let bare = text.strip_prefix('[').and_then(|text| text.strip_suffix(']')).unwrap_or(text);
+    let bare = text.strip_circumfix('[', ']').unwrap_or(text);
     let (host, port) = split_port(text).unwrap_or((bare, PRODUCT_PORT));
     let host = config::host(host)?;
     let nowhere = port == 0 || host.parse().is_ok_and(|ip: IpAddr| ip.is_unspecified() || ip.is_multicast());

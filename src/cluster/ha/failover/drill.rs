@@ -190,7 +190,7 @@ async fn until(local: &LocalMember, patience: Duration, is: impl Fn(&PeerStatus)
 async fn equal_digests(local: &LocalMember) -> Result<u64, AdminError> {
     let all: Vec<String> =
         digests::collect(&local.replica, &local.store).await?.into_iter().filter_map(|d| d.digest).collect();
-    if all.windows(2).any(|pair| pair[0] != pair[1]) {
+    if all.array_windows().any(|[a, b]| a != b) {
         return Err(AdminError::new(Kind::Internal, "the data of the nodes differs")
             .run("doctor")
             .then(", and do not switch over until it is fixed"));

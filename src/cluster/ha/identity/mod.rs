@@ -451,6 +451,7 @@ pub fn remove_leftover(path: &Path) -> Result<(), IdentityError> {
 mod tests {
     use super::*;
     use fixtures::json_files::readable;
+    use std::assert_matches;
 
     #[test]
     fn the_node_file_of_the_first_version_can_be_read() {
@@ -469,7 +470,7 @@ mod tests {
         std::os::unix::fs::symlink(&unreadable, &unreadable).unwrap();
         assert!(exists(&unreadable));
         NodeIdentity::note_store(dir.path()).unwrap();
-        assert!(matches!(NodeIdentity::check_store(dir.path(), &unreadable), Err(IdentityError::Io { .. })));
+        assert_matches!(NodeIdentity::check_store(dir.path(), &unreadable), Err(IdentityError::Io { .. }));
     }
 
     #[test]

@@ -89,6 +89,7 @@ fn unfit(all: &[&Greeting]) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     const PEERS: [&str; 3] = ["a", "b", "c"];
 
@@ -116,7 +117,7 @@ mod tests {
             let mut all = PEERS.map(empty);
             change(&mut all);
             let step = step(&empty("a"), &all.map(Ok));
-            assert!(matches!(&step, Step::Wait(why) if why.contains(says)), "{step:?}");
+            assert_matches!(&step, Step::Wait(why) if why.contains(says));
         };
         waits("another machine answers at a", |all| all[0].process = "copy".into());
         waits("two founders", |all| all[1].peers.reverse());

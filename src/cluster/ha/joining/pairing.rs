@@ -151,6 +151,7 @@ mod tests {
     use license::{Command, Role};
     use prost::Message;
     use proto::pairing::JoinRequest;
+    use std::assert_matches;
 
     fn request(code: &PairingCode, exporter: &[u8]) -> Proved {
         prove(code, JOIN, &JoinRequest { name: "secondary-node".into(), ..Default::default() }, exporter)
@@ -165,12 +166,12 @@ mod tests {
             for _ in 0..nodes {
                 // Wrong proofs of others do not block the code. On another connection, the same message proves nothing.
                 for _ in 0..20 {
-                    assert!(matches!(codes.check(&join, b"another", &State::default()), Err(PairingError::WrongCode)));
+                    assert_matches!(codes.check(&join, b"another", &State::default()), Err(PairingError::WrongCode));
                 }
                 let proved = codes.check(&join, b"channel", &State::default()).unwrap();
                 codes.used(&proved);
             }
-            assert!(matches!(codes.check(&join, b"channel", &State::default()), Err(PairingError::Closed)));
+            assert_matches!(codes.check(&join, b"channel", &State::default()), Err(PairingError::Closed));
         }
     }
 

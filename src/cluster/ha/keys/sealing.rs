@@ -296,6 +296,7 @@ mod tests {
         AccountId, AccountKeys, AccountRequest, Outcome, Request, Role, Sealed, Token, User, VirtualAccountId,
     };
     use pki::jws::{Algorithm, SigningKey};
+    use std::assert_matches;
 
     /// Checks each new state.
     struct Checker;
@@ -450,7 +451,7 @@ mod tests {
         opens(&ledger, second.own.identity.sealer.as_ref().unwrap());
         // Secrets that were encrypted with the old key in the meantime are refused, because no node could decrypt them.
         let late = ledger.propose(0, "test", token([9; 32], old.seal(Token::CONTEXT, b"secret"))).await.unwrap();
-        assert!(matches!(late, Outcome::Refused(refusal) if refusal.message.contains("an old key")));
+        assert_matches!(late, Outcome::Refused(refusal) if refusal.message.contains("an old key"));
         // Each node deletes the old key, also in its file.
         for (keeper, dir) in [(&first, &first_dir), (&second, &second_dir)] {
             keeper.follow(&mut None, true).await.unwrap();

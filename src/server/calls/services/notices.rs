@@ -111,7 +111,7 @@ fn one_of(field: &'static str, what: &str, name: &str, known: &[&str]) -> Result
     let unknown = || {
         AdminError::new(Kind::Invalid, format!("there is no {what} `{name}`")).hint(format!("use {}", known.join(", ")))
     };
-    known.contains(&name).then_some(()).ok_or_else(|| unknown().at(field))
+    known.contains(&name).ok_or_else(|| unknown().at(field))
 }
 
 fn receiver(state: &State, receiver: &license::Receiver) -> Receiver {

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::policy::because;
+use std::assert_matches;
 
 const NONE: Counts = [0; LICENSES];
 
@@ -145,7 +146,7 @@ fn a_cancelled_waiter_stays_out_until_it_gives_up_its_request() {
     let repeat =
         Command::Numbered { instance, number: 1, digest: [0; 32], action: authorize(&[]), sender: once("bob") };
     assert_eq!(granted(farm.run(repeat)).refused[0].reason, Denial::WaitCancelled);
-    assert!(matches!(farm.run(Command::CancelWait { instance }), Outcome::Refused(_)));
+    assert_matches!(farm.run(Command::CancelWait { instance }), Outcome::Refused(_));
     farm.ask(0, NONE);
     farm.register_again(1);
     for response in [farm.wait(1, [1, 0, 0]), farm.ask(1, [1, 0, 0])] {

@@ -20,7 +20,7 @@ pub fn table() -> Vec<Row> {
 
 fn row(line: &'static str) -> Row {
     let cells: Vec<_> = line.split('|').map(str::trim).collect();
-    let commit = cells[2].strip_prefix('`').and_then(|rest| rest.strip_suffix('`'));
+    let commit = cells[2].strip_circumfix('`', '`');
     // A cell that is misread must not open a released format.
     let data_version = match cells[3].split(' ').next().unwrap() {
         "none" => None,

@@ -8,7 +8,6 @@ use agent::DenialCause;
 use agent::message::RefusedLicense;
 use client::environment::Connections;
 use client::{Agent, AgentError, LicenseCount, LicenseLine, Retry, Status, TEMPORARY_DENIALS};
-use std::convert::Infallible;
 use std::time::{Duration, Instant};
 use tokio::time::{sleep, timeout};
 
@@ -207,7 +206,7 @@ fn cannot_wait(why: &str, is_expired: bool) -> CliError {
         .hint("ask for fewer, or ask an administrator (`licraft rules list`, `licraft seat queue`)")
 }
 
-async fn tell_places(agent: &Agent) -> Infallible {
+async fn tell_places(agent: &Agent) -> ! {
     let mut told = None;
     let mut is_first = true;
     loop {

@@ -115,7 +115,7 @@ impl Apply<'_> {
             refused.push(RefusedLicense { tag: inputs::cut(tag, MAX_TAG).to_owned(), count: *count, reason });
         }
         wanted.sort_unstable();
-        if wanted.windows(2).any(|w| w[0].0 == w[1].0) {
+        if wanted.array_windows().any(|[a, b]| a.0 == b.0) {
             return Err(refuse(Reason::Invalid, "A license is named twice; give each one count."));
         }
         wanted.retain(|(_, count)| *count > 0);

@@ -4,6 +4,7 @@
 use super::super::oracle::{Counts, LICENSES};
 use super::super::{Farm, once};
 use license::*;
+use std::assert_matches;
 use std::collections::BTreeMap;
 
 /// The clients that `docs/jobs.md` promises to notify immediately.
@@ -79,7 +80,7 @@ fn crowded(mut farm: Farm, obstacles: &[Obstacle]) -> Farm {
     let crowd = (0..CROWD).map(|n| obstacles[n % obstacles.len()].job(n / obstacles.len()));
     for (n, (user, counts)) in (HOLDERS..).zip(crowd.chain([("bob", [1, 0, 0])])) {
         let response = farm.request(n, counts, Sender { waits: true, ..once(user) }, false);
-        assert!(matches!(response.denials[0], Some(Denial::Queued { .. })), "{obstacles:?}, job {n}: {response:?}");
+        assert_matches!(response.denials[0], Some(Denial::Queued { .. }), "{obstacles:?}, job {n}: {response:?}");
     }
     farm.run(Command::UseDataVersion { version: DATA_VERSION });
     farm.allocate(0, RuleKind::Deny, &RuleTarget::User("dan".into()), Some(0));
