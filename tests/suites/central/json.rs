@@ -1,6 +1,6 @@
 //! Central's requests and replies keep the JSON of release 0.7.0.
 //!
-//! `tests/data/central-0.7.0.txt` has each kind of `request` that this release sends to its socket or makes for REST. Its
+//! `tests/data/central-0.7.0.txt` has a `request` of each kind, as that release sends it to its socket or for REST. Its
 //! binary has answered them, and has `stored` these records for their idempotency keys. A `reply` is one without a record.
 
 use super::shop::*;
