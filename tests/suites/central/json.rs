@@ -1,7 +1,8 @@
 //! Central's requests and replies keep the JSON of release 0.7.0.
 //!
-//! `tests/data/central-0.7.0.txt` has a `request` of each kind, as that release sends it to its socket or for REST. Its
-//! binary has answered them, and has `stored` these records for their idempotency keys. A `reply` is one without a record.
+//! `tests/data/central-0.7.0.txt` has a `request` of each kind, in the form of that release. Its binary has answered
+//! them, and has `stored` these records for their idempotency keys. A `reply` is one without a record, written from
+//! its source. The record of the new webhook lacks its sealed secret, which only that central could open.
 
 use super::shop::*;
 use super::*;
