@@ -182,20 +182,35 @@ mod tests {
         use store::codec::{decode_known, encode};
         /// The fields of release 0.5.
         #[derive(Serialize)]
-        struct Older(u64, Epoch, Vec<Split>, u64, Millis);
+        struct Older {
+            node: u64,
+            epoch: Epoch,
+            splits: Vec<Split>,
+            last: u64,
+            changed: Millis,
+        }
         /// The fields since release 0.6, with the number of the backing.
         #[derive(Serialize)]
-        struct Sent(u64, Epoch, Vec<Split>, u64, Millis, u32);
+        struct Sent {
+            node: u64,
+            epoch: Epoch,
+            splits: Vec<Split>,
+            last: u64,
+            changed: Millis,
+            backing: u32,
+        }
 
         let part = |backing| Branch { backing, ..branch(2, 120, 9_000, &[SPLIT]) };
         let epoch = part(Backing::Unknown).epoch;
-        let sent = |backing| encode(&Sent(1, epoch, vec![SPLIT], 120, Millis(9_000), backing)).unwrap();
+        let sent = |backing| {
+            encode(&Sent { node: 1, epoch, splits: vec![SPLIT], last: 120, changed: Millis(9_000), backing }).unwrap()
+        };
         for (number, backing) in [(1, Backing::OneNode), (2, Backing::Majority)] {
             assert_eq!(encode(&part(backing)).unwrap(), sent(number));
             assert_eq!(decode_known::<Branch>(&sent(number)).unwrap(), part(backing));
         }
         assert_eq!(decode_known::<Branch>(&sent(9)).unwrap(), part(Backing::Newer));
-        let older = encode(&Older(1, epoch, vec![SPLIT], 120, Millis(9_000))).unwrap();
+        let older = encode(&Older { node: 1, epoch, splits: vec![SPLIT], last: 120, changed: Millis(9_000) }).unwrap();
         assert_eq!(decode_known::<Branch>(&older).unwrap(), part(Backing::Unknown));
     }
 
