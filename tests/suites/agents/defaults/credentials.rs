@@ -18,7 +18,10 @@ pub fn create(site: &Site) -> Vec<Credential> {
     site.run(&format!("admin-identity create ops --role read-only --out {}", site.path("ops.pem").display()));
     let checks = site.json("doctor").to_string();
     let all = [("Token", "token list"), ("The admin identity", "admin-identity list")].map(|(subject, list)| {
-        let expires: Date = text(&site.json(list)[0], "expires")[..10].parse().unwrap();
+        let rows = site.json(list);
+        // The token that `connect` has created never expires.
+        let expiring = rows.as_array().unwrap().iter().find(|row| row["expires"].is_string()).unwrap();
+        let expires: Date = text(expiring, "expires")[..10].parse().unwrap();
         assert!(checks.contains(subject) && checks.contains(&expires.to_string()), "{checks}");
         Credential { subject, expires }
     });
