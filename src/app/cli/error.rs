@@ -74,7 +74,6 @@ impl CliError {
     }
 
     /// Prints the error and returns the exit code.
-    #[must_use]
     pub fn report(&self) -> ExitCode {
         self.print();
         ExitCode::from(self.exit)

@@ -6,14 +6,13 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// The arrows between groups that the page lists as exceptions.
-const EXCEPTIONS: [(&str, &str); 10] = [
+const EXCEPTIONS: [(&str, &str); 9] = [
     ("calls", "operations"),
     ("calls", "backup"),
     ("pages", "backup"),
     ("pages", "store"),
     ("calls", "agent"),
     ("product", "agent"),
-    ("rest", "legacy"),
     ("central", "legacy"),
     ("central", "backup"),
     ("conformance", "product"),
