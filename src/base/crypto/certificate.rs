@@ -58,10 +58,9 @@ pub fn csr(key: &SigningKey, common_name: &str) -> Result<Vec<u8>, PkiError> {
 /// When there is no certificate, or one is damaged.
 pub fn certificates_from_pem(pem: &[u8]) -> Result<Vec<Vec<u8>>, PkiError> {
     let unusable = |error: input::Unusable| PkiError::Certificate(error.to_string());
-    // An agent stores its CA as the product gave it, such as from an environment variable with escaped line ends.
-    let text = input::text::lossy(pem).map_err(unusable)?;
-    let one_line = text.replace("\\r", " ").replace("\\n", " ").replace(['\r', '\n', '>'], " ");
-    let blocks = input::pem::blocks(one_line.as_bytes()).map_err(unusable)?;
+    // An agent stores its CA as the product gave it.
+    let text = input::pem::stored(&input::text::lossy(pem).map_err(unusable)?);
+    let blocks = input::pem::blocks(text.as_bytes()).map_err(unusable)?;
     if let Some(other) = blocks.iter().find(|block| matches!(&*block.label, "PKCS7" | "CMS" | "TRUSTED CERTIFICATE")) {
         return Err(PkiError::Certificate(format!("it has a block {}; export it as plain certificates", other.label)));
     }

@@ -52,6 +52,18 @@ pub fn or_text(bytes: &[u8]) -> Result<String, Unusable> {
     }
 }
 
+/// PEM text that was stored as somebody gave it, in a layout that [`blocks`] reads. It can come from an environment
+/// variable with escaped line ends, or from a mail that has quoted it and replaced its dashes.
+#[must_use]
+pub fn stored(text: &str) -> Zeroizing<String> {
+    let one_line = Zeroizing::new(text.replace("\\r", " ").replace("\\n", " ").replace(['\r', '\n', '>'], " "));
+    if !one_line.contains(typed::is_dash) {
+        return one_line;
+    }
+    let parts = one_line.split(|c| c == '-' || typed::is_dash(c)).filter(|part| !part.is_empty());
+    Zeroizing::new(parts.flat_map(|part| ["-----", part]).chain(["-----"]).collect())
+}
+
 /// All blocks of a file. Other text has none.
 ///
 /// # Errors

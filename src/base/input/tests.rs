@@ -100,3 +100,19 @@ fn an_idempotency_key_is_found_bare_and_quoted() {
         assert_eq!(idempotency::spellings(quoted), [quoted, bare]);
     }
 }
+
+#[test]
+fn stored_pem_opens_in_each_layout_that_was_accepted() {
+    let clean = "-----BEGIN CERTIFICATE-----\nAAEC\nAw==\n-----END CERTIFICATE-----\n".repeat(2);
+    for text in [
+        clean.replace('\n', "\\r\\n"),
+        clean.replace('\n', "\n\n"),
+        clean.replace('\n', "\n> "),
+        clean.replace("-----", "\u{2014}\u{2013}"),
+        clean.replace("-----", "\u{2014}-"),
+    ] {
+        let blocks = pem::blocks(pem::stored(&text).as_bytes()).unwrap();
+        let found: Vec<_> = blocks.iter().map(|block| (block.label.as_str(), block.der.as_slice())).collect();
+        assert_eq!(found, [("CERTIFICATE", &[0, 1, 2, 3][..]); 2], "{text}");
+    }
+}

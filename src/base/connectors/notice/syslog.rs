@@ -38,7 +38,8 @@ impl Syslog {
     /// `secret` can be a client certificate with its key, as PEM.
     pub fn new(url: Url, secret: &str) -> Result<Self, WrongValue> {
         // Release 0.1 stored any text here, and did not use it.
-        let identity = secret.contains("-----BEGIN").then(|| pki::bundle::identity(secret.as_bytes(), None, ""));
+        let is_pem = secret.contains("-----BEGIN");
+        let identity = is_pem.then(|| pki::bundle::identity(input::pem::stored(secret).as_bytes(), None, ""));
         Ok(Self { url, identity: identity.transpose().map_err(|error| wrong("secret", error.to_string()))? })
     }
 
