@@ -30,7 +30,7 @@ func fingerprintDigits(text string) string {
 // mailed returns a signed file as one line of UTF-8.
 func mailed(file []byte) []byte {
 	for _, order := range []binary.ByteOrder{binary.LittleEndian, binary.BigEndian} {
-		if len(file) > 1 && (order.Uint16(file) == 0xfeff || order.Uint16(file) < 0x80) {
+		if len(file) > 1 && order.Uint16(file) == 0xfeff {
 			units := make([]uint16, len(file)/2)
 			for i := range units {
 				units[i] = order.Uint16(file[2*i:])

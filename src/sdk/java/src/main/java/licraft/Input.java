@@ -22,8 +22,8 @@ final class Input {
     /** A signed file as one line of UTF-8. */
     static byte[] mailed(byte[] file) {
         if (file.length < 2) return file;
-        boolean little = file[0] == (byte) 0xff || file[1] == 0;
-        boolean big = file[0] == (byte) 0xfe || file[0] == 0;
+        boolean little = file[0] == (byte) 0xff;
+        boolean big = file[0] == (byte) 0xfe;
         return new String(file, little ? UTF_16LE : big ? UTF_16BE : UTF_8).lines()
                 .map(line -> line.replaceFirst("^[\\s>\\ufeff]+", "").stripTrailing())
                 .collect(Collectors.joining()).getBytes(UTF_8);
