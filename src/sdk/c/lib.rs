@@ -147,7 +147,8 @@ pub unsafe extern "C" fn licraft_open_core(
 ) -> *mut licraft_agent {
     guarded(null_mut(), || {
         let clock = Clock(Some(clock.ok_or_else(|| AgentError::invalid("the clock", "it is NULL"))?), context);
-        let state = Some(unsafe { list("state", state.cast(), size) }?).filter(|_| !state.is_null());
+        let bytes = unsafe { list("state", state.cast(), size) }?;
+        let state = (!state.is_null()).then_some(bytes);
         let setup = Setup::parse(unsafe { strings(settings) }?)?;
         Ok(Engine::Core(agent::Core::open_with(state, setup, clock.read())?.into(), clock).into_handle())
     })
