@@ -40,7 +40,7 @@ pub fn root_key_text(root: &Authority) -> Zeroizing<String> {
 /// See [`RootKeyError`].
 pub fn read_root_key(file: &[u8], passphrase: &str, certificate: Option<Vec<u8>>) -> Result<Authority, RootKeyError> {
     let key = bundle::private_key(file, passphrase).map_err(|error| match error {
-        ImportError::Password => RootKeyError::Encrypted,
+        ImportError::Password | ImportError::EncryptedKey => RootKeyError::Encrypted,
         error => RootKeyError::Unreadable(error),
     })?;
     // The file was readable a moment ago.

@@ -214,6 +214,23 @@ async fn a_root_key_without_its_certificate_needs_the_vendor_root() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_root_key_that_openssl_has_encrypted_opens_with_its_passphrase() {
+    let mut central = with_saved_key().await;
+    let root = central.root();
+    let [saved, encrypted, passphrase, certificate] =
+        ["root-key.pem", "encrypted.pem", "passphrase.txt", "root.pem"].map(|name| path(&central, name));
+    std::fs::write(&passphrase, "correct horse battery staple\n").unwrap();
+    std::fs::write(&certificate, root.pem()).unwrap();
+    let mut openssl = std::process::Command::new("openssl");
+    openssl.args(["pkey", "-aes256", "-in", &saved, "-out", &encrypted, "-passout", &format!("file:{passphrase}")]);
+    assert!(openssl.status().unwrap().success());
+    lose(&mut central).await;
+
+    run(&central, &format!("restore {encrypted} --vendor-root {certificate} --passphrase-file {passphrase}"));
+    assert_eq!(central.root(), root);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn what_root_creates_belongs_to_the_owner_of_the_directory() {
     const SERVICE: u32 = 65_534;
     let mut central = with_saved_key().await;
