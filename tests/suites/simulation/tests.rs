@@ -112,7 +112,8 @@ mod simulation {
 
     #[test]
     fn every_story_ends_well() {
-        let files = std::fs::read_dir("stories").unwrap().map(|entry| entry.unwrap().path().display().to_string());
+        let stories = std::fs::read_dir("tests/suites/simulation/stories").unwrap();
+        let files = stories.map(|entry| entry.unwrap().path().display().to_string());
         simulate(&format!("1 --story {}", Vec::from_iter(files).join(" ")));
     }
 
