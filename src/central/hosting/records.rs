@@ -97,8 +97,7 @@ pub(super) fn required_cluster(snapshot: &Snapshot) -> Result<HostingCluster> {
 pub fn cluster_access(snapshot: &Snapshot) -> Result<ClusterAccess> {
     let HostingCluster { endpoints, cluster_ca, identity, .. } = required_cluster(snapshot)?;
     let identity = load_sealer(snapshot)?.open(HostingCluster::CONTEXT, &identity)?;
-    let identity = input::pem::stored(&String::from_utf8_lossy(&identity)).to_string();
-    Ok(ClusterAccess { endpoints, identity, cluster_ca: input::pem::stored(&cluster_ca).to_string() })
+    Ok(ClusterAccess { endpoints, identity: String::from_utf8_lossy(&identity).into_owned(), cluster_ca })
 }
 
 pub(super) fn open_accounts(snapshot: &Snapshot, server: Option<&String>) -> Result<Vec<AccountRecord>> {

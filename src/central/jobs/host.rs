@@ -46,7 +46,8 @@ pub(super) fn problem(error: AdminError) -> Problem {
 }
 
 pub(super) async fn open(access: &ClusterAccess) -> Result<Cluster, AdminError> {
-    Cluster::open(&access.endpoints, access.identity.as_bytes(), &access.cluster_ca).await
+    let identity = input::pem::stored(&access.identity);
+    Cluster::open(&access.endpoints, identity.as_bytes(), &input::pem::stored(&access.cluster_ca)).await
 }
 
 async fn set_cluster(shared: &Shared, caller: &Caller, access: ClusterAccess) -> Result<String, Problem> {
