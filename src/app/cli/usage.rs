@@ -9,7 +9,7 @@ use std::process::ExitCode;
 /// Verbs that people know from other tools, and the subcommands that may be meant, best first. The parser only
 /// compares spellings, and would suggest `restore` for `create`.
 const SYNONYMS: [(&[&str], &[&str]); 4] = [
-    (&["ls", "list"], &["list", "get", "show", "status"]),
+    (&["ls", "list"], &["list", "book", "get", "show", "status"]),
     (&["get", "show", "describe"], &["show", "get", "status", "list"]),
     (&["add", "create", "new"], &["create", "add", "save", "request", "set"]),
     (&["rm", "remove", "delete"], &["delete", "remove", "revoke"]),

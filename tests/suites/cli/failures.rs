@@ -94,7 +94,8 @@ fn habits_from_other_tools_get_the_right_suggestion() {
     for (line, suggestion) in [
         ("license show BASE --json", "--output json"),
         ("ls", "license list"),
-        ("central order ls", "list"),
+        ("central order ls", "book"),
+        ("central order list", "book"),
         ("settings list", "get"),
         ("-o plain user add ann", "create"),
         ("backup create", "save"),
