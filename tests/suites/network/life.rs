@@ -15,7 +15,6 @@ const STRANDED: &str = "would not survive a failover";
 struct Site {
     cluster: Cluster,
     connection: String,
-    old_program: String,
 }
 
 impl Site {
@@ -28,8 +27,7 @@ impl Site {
         cluster.run(PRIMARY, &["sync", "now", "--account", "TEST-1"]);
         let connection = text(&cluster.json(PRIMARY, &["token", "create", "--no-expiry"]), "connection");
         assert!(connection.contains(&format!("@{FIRST}/")), "{connection}");
-        let old_program = path(&release("7dbed239"));
-        Self { cluster, connection, old_program }
+        Self { cluster, connection }
     }
 
     fn product(&self, program: &str, name: &str, job: &[&str]) -> Command {
@@ -111,11 +109,24 @@ impl Site {
 
 #[test]
 fn products_keep_their_seats_through_the_life_of_a_site() {
+    live(None);
+}
+
+#[test]
+#[ignore = "long: builds 0.6.0 from git; CI has the same life without its agent, and strands a product by a restore"]
+fn the_status_counts_an_agent_that_learns_no_address_through_the_life_of_a_site() {
+    live(Some(&path(&release("7dbed239"))));
+}
+
+/// `old_program` runs one more product, which the status must report whenever it would be stranded.
+fn live(old_program: Option<&str>) {
+    let has_old = old_program.is_some();
     let [second, third, fourth, other_vip] = [10, 25, 105, 13].map(|number| format!("{PUBLIC}{number}"));
     let mut site = Site::open();
-    let old_program = site.old_program.clone();
     site.start_holder(program(), "holder");
-    site.start_holder(&old_program, "old");
+    if let Some(old_program) = old_program {
+        site.start_holder(old_program, "old");
+    }
     site.start_desktop();
     let seat = site.seat(PRIMARY, "holder");
 
@@ -123,7 +134,7 @@ fn products_keep_their_seats_through_the_life_of_a_site() {
     site.cluster.add_without_waiting(SECONDARY);
     assert!(site.cluster.run(PRIMARY, &["ha", "deploy"]).contains(&format!("ha deploy --vip {FIRST}")));
     site.holder_knows(&[FIRST, &second]);
-    site.verdict(SECONDARY, &format!("1 product reaches the cluster only at a node's own address ({FIRST})"), true);
+    site.verdict(SECONDARY, &format!("1 product reaches the cluster only at a node's own address ({FIRST})"), has_old);
     let shown = site.cluster.json(SECONDARY, &["token", "list", "--reveal"]);
     let listed = site.connection.replace(FIRST, &format!("{FIRST},{second}"));
     assert!(shown.as_array().unwrap().iter().any(|token| token["connection"] == listed), "{shown}");
@@ -136,7 +147,7 @@ fn products_keep_their_seats_through_the_life_of_a_site() {
     site.normal(&[PRIMARY, SECONDARY, WITNESS]);
     for node in [PRIMARY, SECONDARY, WITNESS] {
         site.reboot(node);
-        site.verdict(node, STRANDED, true);
+        site.verdict(node, STRANDED, has_old);
     }
 
     println!("A virtual IP, and another one.");
@@ -150,7 +161,11 @@ fn products_keep_their_seats_through_the_life_of_a_site() {
     site.cluster.enter(THIRD, "");
     site.remove(PRIMARY, SECONDARY);
     site.cluster.join_by(SECONDARY, THIRD, &[]);
-    site.verdict(SECONDARY, &format!("1 product knows only addresses that this server no longer has ({FIRST})"), true);
+    site.verdict(
+        SECONDARY,
+        &format!("1 product knows only addresses that this server no longer has ({FIRST})"),
+        has_old,
+    );
     site.normal(&[SECONDARY, THIRD, WITNESS]);
     site.cluster.run(&site.cluster.active(), &["ha", "switchover", "--to", THIRD]);
     site.cluster.run(THIRD, &["ha", "remove", SECONDARY, "--yes"]);
@@ -172,20 +187,25 @@ fn products_keep_their_seats_through_the_life_of_a_site() {
     site.cluster.run(THIRD, &["ha", "deploy", "--vip", FIRST, "--yes"]);
     site.verdict(THIRD, "product", false);
     site.cluster.run(THIRD, &["ha", "switchover"]);
-    let output = site.product(&old_program, "old", &["true"]).output().unwrap();
-    assert!(output.status.success(), "{output:?}");
+    if let Some(old_program) = old_program {
+        let output = site.product(old_program, "old", &["true"]).output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+    }
 
     println!("The cluster is torn down.");
     let teardown = site.cluster.run(PRIMARY, &["ha", "teardown", "--yes"]);
     assert!(teardown.contains("SDK before 0.7.0"), "{teardown}");
     site.holder_knows(&[&fourth]);
-    site.verdict(PRIMARY, "1 product knows only addresses", true);
+    site.verdict(PRIMARY, "1 product knows only addresses", has_old);
     assert_eq!(site.seat(PRIMARY, "holder"), seat, "it was never without its seat");
     assert_eq!(std::fs::read_to_string(site.cluster.folder("holder.log")).unwrap(), "");
     let (code, status) = site.cluster.ends(PRIMARY, &["status"]);
     assert!(code == Some(0) && !status.contains("Error"), "{status}");
     assert_eq!(site.cluster.ends(PRIMARY, &["ha", "status"]).0, Some(3));
-    ["holder", "old"].into_iter().for_each(|name| _ = site.cluster.terminate(name));
+    site.cluster.terminate("holder");
+    if has_old {
+        site.cluster.terminate("old");
+    }
 }
 
 #[test]
