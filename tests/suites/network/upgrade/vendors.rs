@@ -148,7 +148,7 @@ impl Site {
         for ((vendor, _), count) in VENDORS.into_iter().zip([count, 10 * count]) {
             self.product(program(), vendor, &format!("request --license BASE={count}"));
             self.run("sync now");
-            let rows = self.central(vendor, "account list");
+            let rows = self.central(vendor, "customer list");
             assert_eq!(
                 rows.as_array().unwrap().iter().filter_map(|row| row["inUse"].as_u64()).sum::<u64>(),
                 count,
