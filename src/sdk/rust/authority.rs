@@ -12,9 +12,9 @@ use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-/// The hello has a key share for the first group. A post-quantum share would not fit into one packet.
+/// Without a post-quantum group, whose key share would not let the hello fit into one packet.
 pub(super) fn provider() -> Arc<CryptoProvider> {
-    let kx_groups = vec![kx_group::X25519, kx_group::SECP256R1, kx_group::SECP384R1, kx_group::X25519MLKEM768];
+    let kx_groups = vec![kx_group::X25519, kx_group::SECP256R1, kx_group::SECP384R1];
     Arc::new(CryptoProvider { kx_groups, ..default_provider() })
 }
 

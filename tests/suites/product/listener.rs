@@ -263,7 +263,7 @@ async fn a_shutdown_does_not_wait_for_idle_or_stuck_connections_longer_than_allo
     TcpStream::connect(("127.0.0.1", port)).await.unwrap_err();
 }
 
-/// The groups of each client are in its order of preference. It sends a key share for the first one.
+/// The groups of each client are in its order of preference.
 #[tokio::test]
 async fn each_client_gets_its_first_key_exchange_group_without_a_second_hello() {
     use rustls::crypto::aws_lc_rs::kx_group::{SECP256R1, SECP384R1, X25519, X25519MLKEM768};

@@ -9,11 +9,11 @@ use rustls::crypto::aws_lc_rs::{default_provider, kx_group};
 use rustls::server::ClientHello;
 use std::sync::Arc;
 
-/// The cryptographic provider of the program. A client sends a key share for the first group. A post-quantum share
-/// would not fit into one packet, and the diagnosis of a wrong MTU needs a hello that arrives.
+/// The cryptographic provider of the program. It has no post-quantum group, because a client would send a key share for
+/// it. That does not fit into one packet, and the diagnosis of a wrong MTU needs a hello that arrives.
 #[must_use]
 pub fn provider() -> Arc<CryptoProvider> {
-    let kx_groups = vec![kx_group::X25519, kx_group::SECP256R1, kx_group::SECP384R1, kx_group::X25519MLKEM768];
+    let kx_groups = vec![kx_group::X25519, kx_group::SECP256R1, kx_group::SECP384R1];
     Arc::new(CryptoProvider { kx_groups, ..default_provider() })
 }
 

@@ -1,10 +1,11 @@
 //! The server side of the HTTPS ports.
 
-use super::groups::{basic_provider, prefers_stronger_group, provider};
+use super::groups::{basic_provider, prefers_stronger_group};
 use super::{Identity, PkiError, fallback, tls};
 use arc_swap::ArcSwap;
 use rustls::ServerConfig;
 use rustls::crypto::CryptoProvider;
+use rustls::crypto::aws_lc_rs::default_provider;
 use rustls::server::ClientHello;
 use std::sync::Arc;
 
@@ -24,7 +25,7 @@ struct Configs {
 impl Configs {
     fn new(identity: &Identity, fallback: Option<&Identity>, alpn: &[&[u8]]) -> Result<Arc<Self>, PkiError> {
         let mut basic = config(basic_provider(), identity, alpn)?;
-        let mut all_groups = config(Arc::unwrap_or_clone(provider()), identity, alpn)?;
+        let mut all_groups = config(default_provider(), identity, alpn)?;
         if let Some(fallback) = fallback {
             let fallback = config(basic_provider(), fallback, alpn)?.cert_resolver;
             basic.cert_resolver = Arc::new(fallback::Resolver::new(identity, fallback)?);
