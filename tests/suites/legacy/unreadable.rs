@@ -86,7 +86,7 @@ fn centrals_folder_and_its_backup_are_newer_or_damaged() {
         batch.put_bytes(key, value.into());
         Store::open(&site.path(dir)).unwrap().commit(batch).unwrap();
     };
-    let list = |dir: &str| site.refused(&format!("central --dir {dir} account list"));
+    let list = |dir: &str| site.refused(&format!("central --dir {dir} customer list"));
     site.shell("cp -a central old");
     put("old", "server\0broken", "{");
     names(&list("old"), &["older", "damaged"]);

@@ -720,7 +720,13 @@ fn a_search_finds_the_same_on_pages_by_rest_and_on_the_command_line() {
             [("ROUTER-0", 1), ("Out of Compliance", 3), ("default", 3)],
         ),
         ("user", "/users", "/api/v1/users".to_owned(), "name", [("ADM", 1), ("active", 0), ("off", 0)]),
-        ("va", "/inventory", format!("{test}/virtual-accounts"), "name", [("def", 1), ("test", 1), ("missing", 0)]),
+        (
+            "virtual-account",
+            "/inventory",
+            format!("{test}/virtual-accounts"),
+            "name",
+            [("def", 1), ("test", 1), ("missing", 0)],
+        ),
         (
             "alert",
             "/alerts",
