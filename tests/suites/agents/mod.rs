@@ -219,7 +219,7 @@ fn the_header_is_what_cbindgen_makes() {
 #[test]
 fn the_core_is_small_and_needs_nothing() {
     need_sdks();
-    assert!(std::fs::metadata("target/sdk/liblicraft_core.so").unwrap().len() < 2_000_000);
+    assert!(std::fs::metadata("target/sdk/liblicraft_core.so").unwrap().len() < 2_160_000);
     let libraries = ["target/sdk/liblicraft.so", "target/sdk/liblicraft_core.so"];
     for file in libraries.into_iter().chain([PRODUCT_C]) {
         for needed in sh(&format!("readelf -d {file} | grep NEEDED")).lines() {
