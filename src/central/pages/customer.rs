@@ -274,9 +274,7 @@ pub async fn list(
     uri: Uri,
 ) -> Answer {
     let lists = lists(&app, &viewer, &named(&app, &viewer, &name).await?).await?;
-    // The released path of this list.
-    let part = if part == "codes" { "invitations" } else { &part };
-    let list = lists.into_iter().find(|list| list.title.eq_ignore_ascii_case(part)).ok_or_else(not_found)?;
+    let list = lists.into_iter().find(|list| list.title.eq_ignore_ascii_case(&part)).ok_or_else(not_found)?;
     let table = Table::of(&Asked::read(&uri), &list.columns, list.rows).search("Any column").empty(list.empty);
     let mut shell = viewer.shell("/customers", list.title);
     shell.crumb = customer(&name, &name);

@@ -31,7 +31,7 @@ pub use route::{Forwarder, Route};
 pub use service::{Parts, Service};
 pub use services::licenses::{each_license, policy};
 pub use services::{
-    api_client_message, backup_data, backup_name, manifest_message, read_vendor_string, rule_kind, seat_rule_kind,
+    api_client_message, backup_data, backup_name, manifest_message, rule_kind, seat_rule_kind,
     user_message, virtual_account_message,
 };
 pub use sync_control::{Imported, SyncControl};

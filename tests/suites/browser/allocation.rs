@@ -164,7 +164,7 @@ fn rules_decide(site: &Site<'_>) {
     browser.click("#target option:last-child");
     browser.press("Save rule");
     site.check_here("seats-rules", "Denied to group Interns");
-    browser.open(&site.lab.vip("/seats/explain?license=CONSOLE"));
+    browser.open(&site.lab.vip(&format!("{}/explain", site.license_page("CONSOLE"))));
     browser.fill("#user", "EVE");
     browser.press("Explain");
     site.check_here("seats-explained", "Rule: deny group Interns.");

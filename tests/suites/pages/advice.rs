@@ -382,7 +382,6 @@ async fn a_denied_user_is_found_only_by_those_who_see_the_virtual_account() {
     for (old, new) in [
         ("/reports/refusals?q=eve", "/reports/denials?q=eve"),
         ("/reports/unmet-demand?q=eve", "/reports/denials?q=eve"),
-        ("/seats/explain?license=SOLVER", &format!("{}/explain", scene.page)),
     ] {
         assert_eq!(scene.get(old).await.header(LOCATION), new);
     }

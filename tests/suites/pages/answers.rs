@@ -152,7 +152,7 @@ async fn a_reader_of_one_account_sees_only_that_account_and_changes_nothing() {
         "/users/ann",
         "/settings",
         "/notices/new",
-        "/setup/account",
+        "/accounts/requests",
         "/api-toolkit",
         &format!("/accounts/{account}/contact"),
         &format!("/synchronization/{account}/now"),
@@ -268,7 +268,7 @@ async fn the_address_of_a_form_leads_to_a_page() {
     let instance = state.instances(None).next().unwrap().id;
     let paths = format!(
         "/sign-out /sign-out-elsewhere /sign-out-everywhere /two-factor/enrol /two-factor/confirm /two-factor/remove \
-         /backups/save /backups/verify /support/bundle /settings/test /setup/vendor /setup/account /setup/code \
+         /backups/save /backups/verify /support/bundle /settings/test /setup/code \
          /notices/receivers/ops/test /synchronization/import /synchronization/take /synchronization/{account}/now \
          /synchronization/{account}/schedule /synchronization/{account}/request.json /accounts/{account}/contact \
          /inventory/{lab}/tokens /inventory/{lab}/rename /inventory/{lab}/tokens/1/show /licenses/{license}/labels \

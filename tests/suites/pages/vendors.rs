@@ -44,7 +44,6 @@ async fn a_replaced_root_needs_a_confirmation_and_its_vendor_gets_the_accounts_b
     gui.done(Command::UseDataVersion { version: license::DATA_VERSION });
     let [acme, bolt] = [vendor("Acme", 10), vendor("Bolt", 1_000)];
     let string = acme.to_string();
-    gui.submit("/setup/vendor", &cookie, &[("vendor-string", &string)]).await.says(&pki::ca::fingerprint(&acme.root));
     gui.saves("/settings", &cookie, &[("vendor-root", &pem(&acme))]).await;
     gui.certified_account(&acme);
     gui.get("/licenses", &cookie).await.lacks("Acme");

@@ -41,7 +41,6 @@ pub use api_clients::api_client_message;
 pub use backup::{backup_data, backup_name, manifest_message};
 pub use rule_request::{rule_kind, seat_rule_kind};
 pub use users::{check_name, user_message};
-pub use vendors::read_vendor_string;
 
 use input::name::look;
 use net::{AdminError, Kind};

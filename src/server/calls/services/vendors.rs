@@ -177,10 +177,7 @@ impl Service {
 }
 
 /// The root and the URL in a vendor string. A root certificate alone, as older centrals give it, has an empty URL.
-///
-/// # Errors
-/// When the text is neither.
-pub fn read_vendor_string(text: &str) -> Result<(VendorRoot, String), AdminError> {
+fn read_vendor_string(text: &str) -> Result<(VendorRoot, String), AdminError> {
     if text.contains("-----BEGIN") {
         return Ok((read_root(text.as_bytes()).map_err(|error| error.at("vendor_string"))?, String::new()));
     }

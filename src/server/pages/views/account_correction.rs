@@ -59,7 +59,7 @@ fn fields(account: &Account) -> Vec<Field> {
     names(account).into_iter().chain([code]).chain(account.code.is_some().then_some(without)).collect()
 }
 
-pub async fn correct(app: &App, viewer: &Viewer, form: &mut Form, id: u64) -> Result<Done, AdminError> {
+async fn correct(app: &App, viewer: &Viewer, form: &mut Form, id: u64) -> Result<Done, AdminError> {
     let _lock = app.edits.lock("account request", id).await;
     let before = accounts::find(&app.state(), viewer, id)?.clone();
     merge(&fields(&before), form)?;

@@ -231,8 +231,7 @@ async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> An
     list(&app, &viewer, Entered::default()).await
 }
 
-/// Requests an account with the values of the form for a request, and returns its id.
-pub async fn create(app: &App, viewer: &Viewer, form: &Form) -> Result<u64, AdminError> {
+async fn request(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Answer {
     let field = |name| form.get(name).trim().to_owned();
     let asked = RequestAccountRequest {
         name: field("name"),
@@ -243,11 +242,7 @@ pub async fn create(app: &App, viewer: &Viewer, form: &Form) -> Result<u64, Admi
         contact: field("contact"),
         vendor: field("vendor"),
     };
-    Ok(Accounts::request(&app.context.service, viewer.request(form, asked)).await?.id)
-}
-
-async fn request(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Answer {
-    match create(&app, &viewer, &form).await {
+    match Accounts::request(&app.context.service, viewer.request(&form, asked)).await {
         Ok(_) => Ok(Done::AccountRequested.at("/accounts/requests")),
         Err(error) => list(&app, &viewer, Entered::refused(form, error)).await,
     }

@@ -4,9 +4,8 @@ use super::allocation::{Choices, rules};
 use super::licenses::{self, HREF};
 use crate::App;
 use crate::act::{Answer, Entered, Posted};
-use crate::view::{Badge, Shell, Tone, Viewer, frame, see_other};
+use crate::view::{Badge, Shell, Tone, Viewer, frame};
 use axum::extract::{Path, State as Of};
-use axum::response::Response;
 use axum::{Extension, Router};
 use license::{License, State};
 use net::AdminError;
@@ -16,20 +15,11 @@ use std::sync::Arc;
 use web::cell::{Cell, prose};
 use web::facts;
 use web::fields::{Fields, field};
-use web::form::{Form, query};
-use web::list::href;
+use web::form::Form;
 use web::routing::{get, post};
 
 pub fn routes() -> Router<Arc<App>> {
-    Router::new().route("/licenses/{id}/explain", get(show).merge(post(explain))).route("/seats/explain", get(moved))
-}
-
-async fn moved(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Response {
-    let state = app.state();
-    let name = query(&viewer.uri, "license");
-    let found = viewer.scope(&state).holdings().find(|one| one.license.tag == name || one.license.name == name);
-    let path = found.map_or_else(|| HREF.to_owned(), |one| format!("{HREF}/{}/explain", one.license.id));
-    see_other(&href(&path, [("va", viewer.asked().filter("va"))]))
+    Router::new().route("/licenses/{id}/explain", get(show).merge(post(explain)))
 }
 
 fn shell(state: &State, viewer: &Viewer, license: &License) -> Shell {

@@ -7,7 +7,6 @@ use super::charts::Plot;
 use super::license_changes::POOL;
 use super::{Headline, setup};
 use crate::App;
-use crate::act::Entered;
 use crate::view::{Badge, Shell, Tone, Viewer, clustered, counted, frame, server_failed};
 use askama::Template;
 use axum::Extension;
@@ -50,7 +49,7 @@ struct OverviewPage {
 pub async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Response {
     let state = app.state();
     if setup::is_fresh(&state) && viewer.may(Action::ManageCluster, Place::Server, &state) {
-        return setup::steps(&app, &viewer, Entered::default()).await;
+        return setup::steps(&app, &viewer).await;
     }
     let trouble = cluster_trouble(&app, &viewer).await;
     blocking(move || page(&state, &viewer, trouble)).await.unwrap_or_else(|error| server_failed(&error))

@@ -3,26 +3,25 @@
 mod connect;
 
 use super::availability::nodes;
-use super::{account_correction, accounts, register, vendors};
+use super::register;
 use crate::App;
 use crate::act::{Answer, Done, Entered, Posted};
-use crate::view::{Shell, Viewer, clustered, frame, see_other};
+use crate::view::{Shell, Viewer, clustered, frame};
 use askama::Template;
-use axum::extract::{Path, State as Of};
+use axum::extract::State as Of;
 use axum::response::Response;
 use axum::{Extension, Router};
 use calls::Progress;
 use futures::StreamExt;
 use license::{AccountStatus, Action, Place, State};
 use net::{AdminError, Kind};
-use proto::admin::{CheckResult, DeployRequest, SetSettingRequest, SetSettingsRequest, deploy_reply};
-use proto::calls::{Accounts, Cluster, Settings};
+use proto::admin::{CheckResult, DeployRequest, deploy_reply};
+use proto::calls::Cluster;
 use std::sync::Arc;
 use std::time::Duration;
-use upstream::VendorRoot;
 use web::cell::{Cell, link};
 use web::cells;
-use web::fields::{Field, Fields, SHOWN, field, hidden, merge};
+use web::fields::{Field, Fields, field, merge};
 use web::routing::{get, post};
 use web::shell::Copies;
 use web::table::{Table, column};
@@ -39,10 +38,6 @@ pub fn routes() -> Router<Arc<App>> {
     Router::new()
         .route(HREF, get(show))
         .merge(connect::routes())
-        // No page has these three forms any more, but scripts may still send them.
-        .route("/setup/vendor", post(trust))
-        .route("/setup/account", post(request))
-        .route("/setup/account/{id}", post(correct))
         .route(STANDBY, get(standby).merge(post(deploy)))
         .route("/setup/code", post(pair))
 }
@@ -70,23 +65,12 @@ struct StepsPage {
     backup_failure: Option<Cell>,
 }
 
-fn vendor_fields(state: &State) -> [Field; 4] {
-    [
-        vendors::string_field(),
-        vendors::offline_field(),
-        field("vendor-root", "Vendor root certificate").kind("file").hint("Only if you have no vendor string."),
-        field("central-url", "Central URL")
-            .value(&state.settings().central_url)
-            .hint("Only with a root certificate. For example, https://central.example.com:9444."),
-    ]
-}
-
-pub async fn steps(app: &App, viewer: &Viewer, entered: Entered) -> Response {
+pub async fn steps(app: &App, viewer: &Viewer) -> Response {
     let status = app.context.service.cluster_status().await;
-    steps_page(&app.state(), viewer, entered, status.survives().unwrap_or(STANDBY_PURPOSE))
+    steps_page(&app.state(), viewer, status.survives().unwrap_or(STANDBY_PURPOSE))
 }
 
-fn steps_page(state: &State, viewer: &Viewer, entered: Entered, survives: &str) -> Response {
+fn steps_page(state: &State, viewer: &Viewer, survives: &str) -> Response {
     let with = |wanted: &[AccountStatus]| state.accounts().find(|account| wanted.contains(&account.status));
     let active = with(&[AccountStatus::Active]);
     let waiting = with(&[AccountStatus::Requested, AccountStatus::Approved]);
@@ -103,8 +87,9 @@ fn steps_page(state: &State, viewer: &Viewer, entered: Entered, survives: &str) 
         ("Connect to your vendor", connection),
         ("Run a product", "A product needs only a connection string in its environment.".into()),
     ];
-    let mut shell = frame(state, viewer, "/", "Two steps to the first license").entered(entered);
-    let (form, backup_failure) = (form.map(|form| shell.filled(form)), super::backups::failure(state));
+    let mut shell = frame(state, viewer, "/", "Two steps to the first license");
+    let form = form.map(|form| shell.filled(form));
+    let backup_failure = super::backups::failure(state);
     let backups = state.settings().named.contains_key("backup-folder") && backup_failure.is_none();
     let data_nodes = state.members().filter(|member| !member.is_retired() && !member.witness).count();
     let standby = data_nodes > 1 && !state.settings().shared_hosts().is_empty();
@@ -113,70 +98,7 @@ fn steps_page(state: &State, viewer: &Viewer, entered: Entered, survives: &str) 
 }
 
 async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Response {
-    steps(&app, &viewer, Entered::default()).await
-}
-
-/// Shows the fingerprint first, and saves the root when the user has confirmed it.
-async fn trust(Of(app): Of<Arc<App>>, Posted { viewer, mut form }: Posted) -> Response {
-    let done = async {
-        let _lock = app.edits.lock("settings", "").await;
-        merge(&vendor_fields(&app.state()), &mut form)?;
-        let invalid = |error: pki::PkiError| {
-            AdminError::new(Kind::Invalid, "this is not a vendor root certificate")
-                .at("vendor-root")
-                .because(error.to_string())
-        };
-        let (root, mut url) = match form.get("vendor-root").as_str() {
-            "" => calls::read_vendor_string(&form.text("vendor-string"))?,
-            file => (VendorRoot::from_pem(file.as_bytes()).map_err(invalid)?, String::new()),
-        };
-        if form.text("offline") == "yes" {
-            url.clear();
-        } else if url.is_empty() {
-            url = form.text("central-url");
-        }
-        if form.text("confirmed") != root.fingerprint() {
-            let fields = [
-                hidden("vendor-root", root.pem()),
-                hidden("central-url", url),
-                hidden(SHOWN, form.text(SHOWN)),
-                hidden("confirmed", root.fingerprint()),
-            ];
-            let confirm = Fields::new("", "", "Trust this certificate", fields)
-                .says("Continue only if your vendor has published the same SHA-256 fingerprint:")
-                .says(&format!("`{}`", root.fingerprint()));
-            return Ok(frame(&app.state(), &viewer, HREF, "Compare the fingerprint").form(confirm.cancel(HREF)).page());
-        }
-        let settings = ["vendor-root", "central-url"]
-            .map(|key| SetSettingRequest { key: key.to_owned(), value: form.text(key), force: false })
-            .into();
-        Settings::set_several(&app.context.service, viewer.request(&form, SetSettingsRequest { settings }))
-            .await
-            .map(|()| Done::Saved.at(HREF))
-    };
-    match done.await {
-        Ok(response) => response,
-        Err(error) => steps(&app, &viewer, Entered::refused(form, error)).await,
-    }
-}
-
-/// The administrator who requests the first account also approves it.
-async fn request(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Response {
-    let done = async {
-        let id = accounts::create(&app, &viewer, &form).await?;
-        Accounts::approve(&app.context.service, viewer.request(&form, accounts::named(id))).await
-    };
-    match done.await {
-        Ok(_) => see_other(HREF),
-        Err(error) => steps(&app, &viewer, account_correction::refused(form, error)).await,
-    }
-}
-
-async fn correct(Of(app): Of<Arc<App>>, Path(id): Path<u64>, Posted { viewer, mut form }: Posted) -> Response {
-    match account_correction::correct(&app, &viewer, &mut form, id).await {
-        Ok(_) => see_other(HREF),
-        Err(error) => steps(&app, &viewer, account_correction::refused(form, error)).await,
-    }
+    steps(&app, &viewer).await
 }
 
 fn deploy_fields(state: &State) -> Vec<Field> {

@@ -38,14 +38,14 @@ pub fn routes() -> Router<Arc<App>> {
         .route("/vendors/{id}/remove", get(confirm_remove).merge(post(remove)))
 }
 
-pub fn string_field() -> Field {
+fn string_field() -> Field {
     field("vendor-string", "Vendor string")
         .kind("textarea")
         .about("vendor_string")
         .hint("From your vendor. It starts with licraft+vendor://.")
 }
 
-pub fn offline_field() -> Field {
+fn offline_field() -> Field {
     field("offline", "Air-gapped: exchange files instead of connecting to central").kind("checkbox")
 }
 
