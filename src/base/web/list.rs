@@ -116,11 +116,6 @@ impl Asked {
         Self { sink: Some(Arc::new(sink)), ..self }
     }
 
-    /// The title of a page that was renamed. A CSV download is named after the title, and keeps its released name.
-    pub fn title_or_file_name<'a>(&self, title: &'a str, file_name: &'a str) -> &'a str {
-        if self.format == Format::Csv { file_name } else { title }
-    }
-
     /// The value of a parameter, or an empty text.
     pub fn filter(&self, name: &str) -> &str {
         self.pairs.iter().find(|(known, _)| known == name).map_or("", |(_, value)| value)

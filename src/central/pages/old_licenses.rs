@@ -32,7 +32,7 @@ async fn catalog(app: &App, viewer: &Viewer, uri: &Uri, entered: Entered) -> Ans
         ]
         .into()
     };
-    let columns = ["Old License", "Becomes", "Status", "Changed"].map(column);
+    let columns = ["Legacy License", "Becomes", "Status", "Changed"].map(column);
     let table = app.table(viewer.operator()?, &Asked::read(uri), (&columns, ""), list, row).await?;
     let fields = [
         field("old", "Serial number")
@@ -53,7 +53,7 @@ async fn catalog(app: &App, viewer: &Viewer, uri: &Uri, entered: Entered) -> Ans
             .hint("Only this customer can convert it. Use this if serial numbers are easy to guess."),
     ];
     let shell = viewer
-        .shell(HREF, Asked::read(uri).title_or_file_name("Legacy Licenses", "old-licenses"))
+        .shell(HREF, "Legacy Licenses")
         .lead("The licenses that customers receive when they convert a legacy license.")
         .entered(entered);
     Ok(shell

@@ -111,7 +111,7 @@ pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<View
     let asked = Asked::read(&uri);
     let (title, lead, table) = match uri.path() {
         "/renewals/over-use" => (
-            asked.title_or_file_name("Overage", "over-use"),
+            "Overage",
             "Customers who use more licenses than they purchased, as of the last synchronization.".into(),
             app.worklist(&viewer, &asked, OVER_USE, |lists, window| lists.overage.page(window), over_use)
                 .await?
@@ -134,7 +134,7 @@ pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<View
                 .empty("No customer has reported unmet demand."),
         ),
         "/renewals/silent" => (
-            asked.title_or_file_name("Overdue customers", "silent-customers"),
+            "Overdue customers",
             "Customers whose synchronization is overdue. Ask them to synchronize or to send a request file.".into(),
             app.worklist(&viewer, &asked, SILENT, |lists, window| lists.overdue.page(window), silent)
                 .await?

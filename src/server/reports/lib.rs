@@ -171,8 +171,6 @@ impl BadFilter {
 pub struct Report {
     pub name: &'static str,
     pub title: &'static str,
-    /// The name of the CSV download, without its extension.
-    pub file_name: &'static str,
     pub about: &'static str,
     pub table: fn(&Scope<'_>, &Asked, &Lists) -> Table,
     pub charts: Option<fn(&Scope<'_>, &Asked) -> Charts>,
@@ -196,7 +194,6 @@ impl Report {
     const PLAIN: Self = Self {
         name: "",
         title: "",
-        file_name: "",
         about: "",
         table: |_, asked, _| Table::of(asked, &[], Vec::<Row>::new()),
         charts: None,
@@ -211,7 +208,6 @@ impl Report {
         Self {
             name: "order-list",
             title: "Order list",
-            file_name: "order-list",
             about: "What to buy after spare licenses are moved, and what to renew in the next 90 days. Only virtual accounts that you may see are counted.",
             table: |scope, asked, _| licenses::order_list(scope, asked),
             gaps: licenses::order_list_gaps,
@@ -220,7 +216,6 @@ impl Report {
         Self {
             name: "position",
             title: "License position",
-            file_name: "license-position",
             about: "Licenses purchased and in use at the end of a day (UTC), as evidence for an audit.",
             table: |scope, asked, _| licenses::position(scope, asked),
             gaps: licenses::position_gaps,
@@ -229,7 +224,6 @@ impl Report {
         Self {
             name: "forecast",
             title: "Forecast",
-            file_name: "forecast",
             about: "The order list, plus what steady growth and expiring terms add. A trend needs four weeks of use.",
             table: |scope, asked, _| licenses::forecast(scope, asked),
             charts: Some(charts::forecast),
@@ -238,7 +232,6 @@ impl Report {
         Self {
             name: "use-by-day",
             title: "Usage by day",
-            file_name: "use-by-day",
             about: "Peak usage and the purchased quantity, for each day (UTC) with a change.",
             table: |scope, asked, _| licenses::use_by_day(scope, asked),
             charts: Some(charts::use_by_day),
@@ -248,7 +241,6 @@ impl Report {
         Self {
             name: "use-by-product",
             title: "Usage by product",
-            file_name: "use-by-product",
             about: "Which product types use each license now, and the license's peak usage in the last 90 days.",
             table: products::use_by_product,
             ..Self::PLAIN
@@ -256,7 +248,6 @@ impl Report {
         Self {
             name: "seat-use",
             title: "Seat-hours and waiting",
-            file_name: "seat-hours-and-waiting",
             about: "How long each user, group, label or virtual account held floating seats, and waited for them, in the last 90 days or the period that you choose (UTC).",
             table: |scope, asked, _| seats::table(scope, asked),
             gaps: seats::gaps,
@@ -267,7 +258,6 @@ impl Report {
         Self {
             name: seat_history::NAME,
             title: "Seat history",
-            file_name: "seat-history",
             about: "Who held floating seats, from when to when, and how each hold ended.",
             table: |scope, asked, _| seat_history::table(scope, asked),
             gaps: seat_history::gaps,
@@ -278,7 +268,6 @@ impl Report {
         Self {
             name: "use-by-hour",
             title: "Usage by hour",
-            file_name: "use-by-hour",
             about: "Peak usage of floating seats by hour of the week, in the last 90 days or the period that you choose.",
             table: |scope, asked, _| use_by_hour::table(scope, asked),
             gaps: use_by_hour::gaps,
@@ -289,7 +278,6 @@ impl Report {
         Self {
             name: "unmet-demand",
             title: "Unmet demand",
-            file_name: "unmet-demand",
             about: "Who was denied a license or is waiting for one, since when, and why. Retries count once.",
             table: |scope, asked, _| demand::report(scope, asked),
             ..Self::PLAIN
@@ -297,7 +285,6 @@ impl Report {
         Self {
             name: "pool-size",
             title: "Pool size",
-            file_name: "pool-size",
             about: pool_size::ABOUT,
             table: |scope, asked, _| pool_size::report(scope, asked),
             gaps: pool_size::ignored_rules,
@@ -306,7 +293,6 @@ impl Report {
         Self {
             name: "ending-soon",
             title: "Expiring soon",
-            file_name: "ending-soon",
             about: "Terms that expire in the next 90 days, or in the period that you choose. Days are in UTC.",
             table: |scope, asked, _| licenses::ending_soon(scope, asked),
             ..Self::PLAIN
@@ -314,7 +300,6 @@ impl Report {
         Self {
             name: "products",
             title: "Products by state",
-            file_name: "products-by-state",
             about: "Product instances by compliance and last contact.",
             table: products::by_state,
             ..Self::PLAIN
@@ -322,7 +307,6 @@ impl Report {
         Self {
             name: "refusals",
             title: "Denial events",
-            file_name: "refusals",
             about: "License requests from products that were denied.",
             table: |scope, asked, _| denials::as_events(scope, asked),
             gaps: |scope, asked| activity::gaps(scope, asked, "refusal"),
@@ -331,7 +315,6 @@ impl Report {
         Self {
             name: "changes",
             title: "Changes by user",
-            file_name: "changes-by-person",
             about: "Changes made by administrators and API clients.",
             table: |scope, asked, _| activity::table(scope, asked, activity::BY_PEOPLE),
             gaps: |scope, asked| activity::gaps(scope, asked, activity::BY_PEOPLE),
@@ -340,7 +323,6 @@ impl Report {
         Self {
             name: "denials",
             title: "Denials",
-            file_name: "denials",
             about: "Who was denied a license or had to wait, and why. Retries count once.",
             table: |scope, asked, _| denials::report(scope, asked),
             gaps: |scope, asked| activity::gaps(scope, asked, "refusal"),

@@ -102,20 +102,6 @@ pub async fn signed_in(central: &Central, args: &[&str]) -> Browser {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn renamed_pages_keep_the_names_of_their_downloads() {
-    let scene = Scene::new().await;
-    let mut ann = signed_in(&scene.central, &["ann"]).await;
-    for (path, name) in [
-        ("/old-licenses", "old-licenses"),
-        ("/renewals/over-use", "over-use"),
-        ("/renewals/silent", "silent-customers"),
-    ] {
-        let file = ann.get(&format!("{path}?format=csv")).await;
-        assert_eq!(file.headers["content-disposition"], format!("attachment; filename=\"{name}.csv\""));
-    }
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn only_signed_in_users_see_anything() {
     let scene = Scene::new().await;
     let mut browser = Browser::new(&scene.central);

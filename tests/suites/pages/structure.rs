@@ -94,11 +94,11 @@ async fn limited_user(gui: &Gui) -> Answer {
 #[tokio::test]
 async fn the_event_logs_are_filters_of_the_activity_page() {
     let Scene { gui, cookie, .. } = &Scene::new().await;
-    for (page, tab, path, kind, file) in [
-        ("/inventory", "Event Log", "/event-log", "events", "event-log"),
-        ("/accounts", "Event Log", "/accounts/log", "account", "accounts"),
-        ("/high-availability", "Event Logs", "/high-availability/log", "cluster", "high-availability"),
-        ("/alerts", "History", "/alerts/log", "alert", "activity"),
+    for (page, tab, path, kind) in [
+        ("/inventory", "Event Log", "/event-log", "events"),
+        ("/accounts", "Event Log", "/accounts/log", "account"),
+        ("/high-availability", "Event Logs", "/high-availability/log", "cluster"),
+        ("/alerts", "History", "/alerts/log", "alert"),
     ] {
         gui.get(page, cookie).await.has(&format!(r#"<a href="{path}">{tab}</a>"#));
         let log = gui.get(&format!("{path}?kind=user"), cookie).await;
@@ -106,7 +106,6 @@ async fn the_event_logs_are_filters_of_the_activity_page() {
         log.has(r#"<a href="/activity" aria-current="page">"#);
         log.has(&format!(r#"<option value="{kind}" selected>"#));
         let export = gui.get(&format!("{path}?format=csv"), cookie).await;
-        assert_eq!(export.header("content-disposition"), format!("attachment; filename=\"{file}.csv\""));
         assert!(export.0.body().lines().count() > 1, "{path}");
         assert_eq!(export.0.body(), gui.get(&format!("/activity?kind={kind}&format=csv"), cookie).await.0.body());
     }

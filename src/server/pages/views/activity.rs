@@ -16,15 +16,14 @@ use web::routing::get;
 use web::table::Verb;
 
 const HREF: &str = "/activity";
-const TITLE: &str = "Activity";
 const ALERTS: &str = "alert";
 
-/// The tabs that lead here: the path, the kind that it selects, and the name of its download.
-const LOGS: [(&str, &str, &str); 4] = [
-    ("/event-log", EVENTS, "Event Log"),
-    ("/accounts/log", "account", "Accounts"),
-    ("/high-availability/log", "cluster", "High Availability"),
-    ("/alerts/log", ALERTS, TITLE),
+/// The tabs that lead here: the path, and the kind that it selects.
+const LOGS: [(&str, &str); 4] = [
+    ("/event-log", EVENTS),
+    ("/accounts/log", "account"),
+    ("/high-availability/log", "cluster"),
+    ("/alerts/log", ALERTS),
 ];
 
 /// The text below a title, and a line for each kind of rows that are missing.
@@ -33,11 +32,11 @@ pub fn with_gaps(lead: &str, gaps: Vec<String>) -> Cell {
 }
 
 pub fn routes() -> Router<Arc<App>> {
-    let all = |Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>| show(app, viewer, TITLE);
-    LOGS.into_iter().fold(Router::new().route(HREF, get(all)), |router, (path, kind, file_name)| {
+    let all = |Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>| show(app, viewer);
+    LOGS.into_iter().fold(Router::new().route(HREF, get(all)), |router, (path, kind)| {
         let filtered = move |Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>| async move {
             let Some(uri) = with_kind(&viewer.uri, kind) else { return Ok(super::not_found().await) };
-            show(app, Viewer { uri, ..viewer }, file_name).await
+            show(app, Viewer { uri, ..viewer }).await
         };
         router.route(path, get(filtered))
     })
@@ -49,15 +48,15 @@ fn with_kind(uri: &Uri, kind: &str) -> Option<Uri> {
     format!("{HREF}?kind={kind}&{}", Vec::from_iter(others).join("&")).parse().ok()
 }
 
-async fn show(app: Arc<App>, viewer: Viewer, file_name: &'static str) -> Answer {
+async fn show(app: Arc<App>, viewer: Viewer) -> Answer {
     let exports = app.context.service.exports().clone();
-    Ok(exports.scan(move || page(&app.state(), &viewer, file_name)).await?)
+    Ok(exports.scan(move || page(&app.state(), &viewer)).await?)
 }
 
-fn page(state: &State, viewer: &Viewer, file_name: &str) -> Response {
+fn page(state: &State, viewer: &Viewer) -> Response {
     let (scope, asked) = (viewer.scope(state), viewer.asked());
     let cleared = href("/alerts/history", [("va", asked.filter("va"))]);
-    frame(state, viewer, HREF, asked.title_or_file_name(TITLE, file_name))
+    frame(state, viewer, HREF, "Activity")
         .lead(with_gaps("", gaps(&scope, &asked, "")))
         .verbs((asked.filter("kind") == ALERTS).then(|| Verb::link("Messages of cleared alerts", cleared)))
         .table(viewer.with_places(state, table(&scope, &asked, "")))

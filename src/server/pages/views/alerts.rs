@@ -96,7 +96,7 @@ async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> An
         .empty(empty)
         .quick(quick)
         .period("Raised from");
-    let title = if cleared { asked.title_or_file_name("Cleared alerts", "Alerts") } else { "Alerts" };
+    let title = if cleared { "Cleared alerts" } else { "Alerts" };
     Ok(frame(&state, &viewer, HREF, title).table(viewer.with_places(&state, table)).page())
 }
 

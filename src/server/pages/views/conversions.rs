@@ -21,7 +21,6 @@ use std::sync::Arc;
 use web::cells;
 use web::fields::{Fields, field};
 use web::form::query;
-use web::list::Format;
 use web::list::href;
 use web::routing::{get, post};
 use web::table::{Row, Table, Verb, column};
@@ -65,8 +64,7 @@ async fn page_of(app: &App, viewer: &Viewer, entered: Entered) -> Answer {
         )
     };
     let columns = [
-        // The file keeps its released header.
-        column(if asked.format == Format::Csv { "Old License" } else { "Legacy License" }).by("name"),
+        column("Legacy License").by("name"),
         column("Account").by("account"),
         column("Status").by("status"),
         column("Becomes"),

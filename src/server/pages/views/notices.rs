@@ -117,7 +117,7 @@ async fn log(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Ans
         &[column("Time"), column("Channel"), sentences("Notification"), column("ID"), sentences("Result")],
         rows,
     );
-    Ok(frame(&app.state(), &viewer, HREF, viewer.asked().title_or_file_name("Notifications", "notices"))
+    Ok(frame(&app.state(), &viewer, HREF, "Notifications")
         .table(table.search("Channel, notification or ID").empty("No notifications have been sent yet."))
         .page())
 }

@@ -68,7 +68,7 @@ async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>, Path(
         let charts = report.charts.filter(|_| asked.format != Format::Csv);
         let figures = charts.and_then(|charts| Figures::of(charts(&scope, &asked)));
         let weeks = if asked.format == Format::Csv { None } else { Weeks::of((report.weeks)(&scope, &asked)) };
-        frame(&state, &viewer, HREF, asked.title_or_file_name(report.title, report.file_name))
+        frame(&state, &viewer, HREF, report.title)
             .lead(lead)
             .part(figures)
             .part(weeks)

@@ -68,8 +68,8 @@ async fn page_of(app: &App, viewer: Viewer, entered: Entered) -> Answer {
     let wanted =
         viewer.look(ListSeatRulesRequest { account, virtual_account, search, limit: SHOWN, ..Default::default() });
     let rules = SeatRules::list(service, wanted).await?;
-    let title = asked.title_or_file_name("Seats and Queue", "seats");
-    let shell = frame(&state, &viewer, HREF, title).entered(entered).table(viewer.with_places(&state, table));
+    let shell =
+        frame(&state, &viewer, HREF, "Seats and Queue").entered(entered).table(viewer.with_places(&state, table));
     Ok(shell
         .verbs([Verb::link("Seat history", href("/reports/seat-history", [("va", asked.filter("va"))]))])
         .heading("Queue")
