@@ -44,7 +44,7 @@ pub fn rfc3339(at: Millis) -> String {
     time.map_or_else(|_| format!("{} ms", at.0), |time| format!("{time:.3}Z"))
 }
 
-/// The same in whole seconds, for file names and old scripts.
+/// The same in whole seconds, for file names and the REST calls of `docs/migration.md`.
 #[must_use]
 pub fn seconds(at: Millis) -> String {
     let text = rfc3339(at);

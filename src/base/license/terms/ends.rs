@@ -5,8 +5,7 @@ use crate::basics::{Millis, Reason, Refusal, refuse};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// What central says about the terms of one series that end at the same time. Callers build [`Term`] itself, so that
-/// cannot get these fields.
+/// What central says about the terms of one series that end at the same time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct TermEnd {
     pub series: u64,

@@ -94,8 +94,8 @@ pub enum Copies {
 }
 
 impl Policy {
-    /// The attribute with which a vendor denies products that send no release date. Callers build a policy, so it cannot
-    /// get a field for that.
+    /// The attribute with which a vendor denies products that send no release date. Released servers and centrals
+    /// exchange and store it under this name.
     pub const RELEASE_DATE_REQUIRED: (&str, &str) = ("licraft.release-date", "required");
 
     #[must_use]

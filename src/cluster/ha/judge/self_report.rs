@@ -5,8 +5,8 @@ use raft::{Outcome, Probe, Probing, Target};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// Stands for the self-report where a probe has a node id. The exported types of a report can get no new field, and
-/// older versions ignore such a probe.
+/// Stands for the self-report where a probe has a node id. Released nodes send and read it there, and those
+/// without self-reports ignore such a probe.
 const SUBJECT: u64 = u64::MAX / 2;
 
 /// A data node's conclusions. Nodes of older versions send none.
