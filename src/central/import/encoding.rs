@@ -59,18 +59,23 @@ fn label(encoding: &'static Encoding) -> String {
     encoding.name().to_ascii_lowercase()
 }
 
-/// The detector's proposal, and then the code pages in which the file reads differently.
+/// The detector's proposal, and then each code page in which the file reads differently from all before it.
 fn choices(file: &[u8]) -> Vec<(String, String)> {
     let mut detector = EncodingDetector::new(Iso2022JpDetection::Deny);
     detector.feed(file, true);
-    let proposal = detector.guess(None, Utf8Detection::Deny);
-    let proposed_text = text::in_encoding(file, proposal).ok();
-    let first = proposed_text.as_ref().map(|text| (label(proposal), format!("{} (most likely)", examples(text))));
-    let others = CODE_PAGES.into_iter().filter_map(|(name, region)| {
-        let text = text::in_encoding(file, named(name)?).ok()?;
-        (Some(&text) != proposed_text.as_ref()).then(|| (name.to_owned(), format!("{} ({region})", examples(&text))))
-    });
-    first.into_iter().chain(others).collect()
+    let proposal = (detector.guess(None, Utf8Detection::Deny), "most likely");
+    let others = CODE_PAGES.into_iter().filter_map(|(name, region)| Some((named(name)?, region)));
+    let mut readings = BTreeSet::new();
+    let mut choices = Vec::new();
+    for (encoding, remark) in std::iter::once(proposal).chain(others) {
+        let Ok(text) = text::in_encoding(file, encoding) else { continue };
+        // A byte that a code page does not use becomes a C1 control character.
+        let has_unused_byte = text.contains(|c| ('\u{80}'..='\u{9f}').contains(&c));
+        if !has_unused_byte && readings.insert(pki::sha256(text.as_bytes())) {
+            choices.push((label(encoding), format!("{} ({remark})", examples(&text))));
+        }
+    }
+    choices
 }
 
 /// The first names with letters that depend on the code page. Each shows a further letter, because related code pages

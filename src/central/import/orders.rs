@@ -175,7 +175,11 @@ impl<'a> Run<'a> {
         }
         let numbered =
             |number| book.orders().get(book.orders().binary_search_by_key(&number, |order| order.number).ok()?);
-        let foreign = || invalid("reference", "another account has an order with this reference; use a new one");
+        let foreign = || {
+            let message = "another account has an order with this reference; if that is this customer under a wrong \
+                           name, rename it, and otherwise use a new reference";
+            invalid("reference", message)
+        };
         let order = match find_reference(self.snapshot, &draft.reference)? {
             Some((number, used)) if used == draft.digest(book.account.id) => return Ok(Some(number)),
             Some((number, _)) => Some(numbered(number).ok_or_else(foreign)?),

@@ -235,6 +235,12 @@ fn a_code_page_is_proposed_but_never_assumed() {
         assert!(others.iter().all(|other| !other.text.starts_with(shown)), "{others:#?}");
     }
     asks(&send(&shop, b"Customer\rM\x9fller", &[], false), ("encoding", "macintosh"));
+    let report = send(&shop, b"Customer\nM\xfcller\n\x9cuvre", &[], false);
+    let offered = Vec::from_iter(report.questions[0].choices.iter().map(|choice| choice.value.as_str()));
+    assert!(offered.contains(&"windows-1250") && !offered.contains(&"windows-1257"), "it lacks 0x9c: {offered:?}");
+    let report = send(&shop, b"Customer\n\xd0\xee\xec\xe0\xf8\xea\xe0 \xcc\xee\xf1\xea\xe2\xe0", &[], false);
+    let spellings = report.questions[0].choices.iter().map(|choice| choice.text.rsplit_once(" (").unwrap().0);
+    assert_eq!(std::collections::BTreeSet::from_iter(spellings).len(), report.questions[0].choices.len());
     let ascii_first = send(&shop, b"Customer\nA\n\xfc", &[("encoding", "utf-8")], false);
     has_errors(&ascii_first, &["the file is not in utf-8"]);
     has_errors(&send(&shop, b"\xef\xbb\xbfCustomer\nM\xfcller", &[], false), &["line 2 has a character that is not"]);
@@ -263,6 +269,25 @@ async fn the_command_and_rest_ask_for_the_code_page() {
     let (status, problem) = post("").await;
     assert!(status == 422 && problem["import"]["questions"][0]["choices"][0]["value"] == "windows-1252", "{problem}");
     assert_eq!(post("&encoding=windows-1252").await.1["import"]["known_rows"], 1);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_terminal_asks_again_after_a_wrong_answer() {
+    let central = Central::start().await;
+    let path = central.dir.path().join("customers.csv");
+    std::fs::write(&path, b"Customer\r\nM\xfcller\r\n").unwrap();
+    let import = |keys: &str| {
+        let line =
+            format!("{} central import {} --dir {}", testkit::program(), path.display(), central.home().display());
+        let terminal = snapbox::cmd::Command::new("script").args(["-qec", &line, "/dev/null"]).env("SHELL", "/bin/sh");
+        String::from_utf8(terminal.stdin(keys).output().unwrap().stdout).unwrap()
+    };
+    let customers = || central_cli(&central.home(), &["customer", "list"]).1;
+    let shown = import("\n");
+    assert!(shown.contains("1: \"Müller\" (most likely)  [--encoding windows-1252]"), "{shown}");
+    assert!(!customers().contains("ller"));
+    let shown = import("99\nx\n1\ny\n");
+    assert!(customers().contains("Müller"), "{shown}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

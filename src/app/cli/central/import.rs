@@ -110,12 +110,22 @@ async fn send(dir: &Path, import: &Import) -> Result<Report, CliError> {
     }
 }
 
+/// Each choice names its option, which a script needs.
 fn choose(question: &Question) -> Result<String, CliError> {
-    let choices: Vec<_> = (1..).zip(&question.choices).map(|(n, choice)| format!("  {n}: {}", choice.text)).collect();
-    let answer = terminal::ask(&format!("{}\n{}\nNumber: ", question.text, choices.join("\n")))?;
-    let chosen = answer.parse::<usize>().ok().and_then(|n| question.choices.get(n.checked_sub(1)?));
-    let none = || CliError::failed("nothing was imported").because("the answer is not one of the numbers");
-    chosen.map(|choice| choice.value.clone()).ok_or_else(none)
+    errln!("{}", question.text);
+    for (number, choice) in (1..).zip(&question.choices) {
+        errln!("  {number}: {}  [--{} {}]", choice.text, question.option, word(&choice.value));
+    }
+    loop {
+        let answer = terminal::ask(&format!("Number from 1 to {}, or Enter to cancel: ", question.choices.len()))?;
+        if answer.is_empty() {
+            return Err(CliError::failed("nothing was imported").because("canceled"));
+        }
+        let chosen = answer.parse::<usize>().ok().and_then(|number| question.choices.get(number.checked_sub(1)?));
+        if let Some(choice) = chosen {
+            return Ok(choice.value.clone());
+        }
+    }
 }
 
 fn refusal(report: &Report) -> CliError {
