@@ -163,8 +163,13 @@ async fn import_browser(import: Import, context: &Context) -> Result<ExitCode, C
     };
     let password = match &import.password_file {
         Some(file) => files::read(file, input::secret::MAX_FILE, input::secret::verbatim)?,
-        None if is_interactive() && locked() => ask_secret("Password for the file or key: ")?,
-        None => Zeroizing::default(),
+        None if !locked() => Zeroizing::default(),
+        None if is_interactive() => ask_secret("Password for the file or key: ")?,
+        None => {
+            return Err(CliError::failed("the certificate cannot be used, and nothing was changed")
+                .because("the file or its key has a password, and there is no terminal to ask on")
+                .hint("run it again with --password-file FILE"));
+        }
     };
     let asked =
         ImportBrowserRequest { file: file.into(), key: key.unwrap_or_default().into(), password: password.to_string() };

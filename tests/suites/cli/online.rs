@@ -1020,6 +1020,9 @@ fn certificates_are_shown_imported_and_removed() {
     let password = ["--password-file", &file("password")];
     let said = stderr(&node.run(&[&["cert", "import-browser", &file("password")][..], &password].concat()).code(1));
     assert!(said.contains("contains no certificate and no key"), "{said}");
+    let export = ["pkcs12", "-export", "-passout", "pass:secret", "-in", &file("both.pem"), "-out", &file("both.p12")];
+    snapbox::cmd::Command::new("openssl").args(export).assert().success();
+    assert!(stderr(&node.run(&["cert", "import-browser", &file("both.p12")]).code(1)).contains("--password-file"));
     assert!(stderr(&node.run(&["cert", "import-browser", &file("none")]).code(1)).contains("cannot be read"));
     for args in [vec![file("both.pem")], vec![file("chain.pem"), "--key".into(), file("key.pem")]] {
         let args: Vec<&str> = ["cert", "import-browser"].into_iter().chain(args.iter().map(String::as_str)).collect();
