@@ -113,6 +113,10 @@ pub fn set_old_license(snapshot: &Snapshot, asked: SetOldLicense, change: &mut C
     check_tag(snapshot, &tag, old.becomes.iter().map(|license| &license.tag))?;
     let before = old.becomes.extract_if(.., |license| license.tag == tag).next();
     let warnings = policy.warnings();
+    let policy = match (&before, load_catalog(snapshot)?.get(&tag)) {
+        (Some(_), _) => policy,
+        (None, listed) => policy.for_new_license(&listed.map(|listed| listed.policy.clone()).unwrap_or_default()),
+    };
     let policy = policy.applied_to(before.map(|license| license.policy).unwrap_or_default())?;
     let terms = vec![TermTerms {
         quantity,

@@ -60,7 +60,8 @@ impl Shop {
 #[tokio::test]
 async fn a_change_reaches_all_customers_without_an_exception() {
     let shop = Shop::new();
-    assert_eq!(shop.list(json!({"tag": "S", "name": "Seat", "policy": {"lease_seconds": 60}})), [0, 0]);
+    let seat = json!({"lease_seconds": 60, "over_use": "allow"});
+    assert_eq!(shop.list(json!({"tag": "S", "name": "Seat", "policy": seat})), [0, 0]);
     shop.sell_to("Example", json!({"tag": "S"}));
     shop.sell_to("Special", json!({"tag": "S", "policy": {"grace_days": 30}}));
     shop.sell_to("Other", json!({"tag": "X"}));
@@ -86,6 +87,31 @@ async fn a_change_reaches_all_customers_without_an_exception() {
     shop.sell_to("Other", json!({"tag": "NEW", "name": "New", "policy": {"attributes": {"licensee": "Other"}}}));
     shop.sell_to("Usual", json!({"tag": "NEW"}));
     assert_eq!(shop.rules_of("Usual", "NEW"), "", "the rules of a first sale are not for all");
+}
+
+#[test]
+fn a_new_floating_license_refuses_overage_and_a_sold_one_stays_as_it_is() {
+    const LIMITED: &str = "over-use: refuse; lease: 60 s";
+    let shop = Shop::new();
+    let lease = json!({"lease_seconds": 60});
+    let order = |tag: &str, policy: &Value| {
+        let line = json!({"tag": tag, "name": tag, "quantity": 2, "policy": policy});
+        shop.ask(json!({"order": {"add": of_customer(json!({"lines": [line]}))}})).unwrap();
+        shop.rules_of("Example", tag)
+    };
+    shop.list(json!({"tag": "LISTED", "name": "LISTED", "policy": lease}));
+    for tag in ["UNSOLD", "SOLD", "PLAIN"] {
+        shop.list(json!({"tag": tag, "name": tag}));
+    }
+    order("SOLD", &json!({}));
+    for tag in ["UNSOLD", "SOLD"] {
+        shop.list(json!({"tag": tag, "policy": lease}));
+    }
+    assert_eq!(["LISTED", "UNSOLD", "SOLD"].map(|tag| order(tag, &json!({}))), [LIMITED, LIMITED, "lease: 60 s"]);
+    assert_eq!(["INTRODUCED", "PLAIN"].map(|tag| order(tag, &lease)), [LIMITED; 2]);
+    assert_eq!(order("CHOSEN", &json!({"lease_seconds": 60, "over_use": "allow"})), "lease: 60 s");
+    shop.entitle(json!({"name": "X", "quantity": 2, "policy": lease})).unwrap();
+    assert_eq!(shop.rules_of("Example", "X"), LIMITED);
 }
 
 #[test]

@@ -237,8 +237,8 @@ async fn sell(with_queue: bool) -> Result<String> {
     central("init --name Vendor").await?;
     central("customer create Corp --virtual-account Site").await?;
     let seat_rules = format!("--overage refuse --lease {}", SEAT_LEASE.as_secs());
-    let limited = [(COUNTED, "--overage refuse"), (SEATS, &*seat_rules), (SPARE, "--lease 60")];
-    let queued = [(SOLVER, "--lease 60 --borrow 1"), (MESHER, "--lease 60")];
+    let limited = [(COUNTED, "--overage refuse"), (SEATS, &*seat_rules), (SPARE, "--overage allow --lease 60")];
+    let queued = [(SOLVER, "--overage allow --lease 60 --borrow 1"), (MESHER, "--overage allow --lease 60")];
     for (license, rules) in limited.into_iter().chain(queued.into_iter().filter(|_| with_queue)) {
         let order = format!("--license {0} --name {0} --quantity {1}", license.tag, license.quantity);
         central(&format!("entitle {customer} {order} {rules}")).await?;

@@ -95,8 +95,8 @@ impl LicenseArgs {
 
 #[derive(clap::Args, Debug)]
 pub(super) struct PolicyArgs {
-    /// Overage policy, for requests beyond the purchased quantity: allow (initial value), refuse, or a percentage to
-    /// tolerate, such as 10%.
+    /// Overage policy, for requests beyond the purchased quantity: allow, refuse, or a percentage to tolerate, such as
+    /// 10%. A new license starts with allow, or with refuse if it has --lease.
     #[arg(long = "overage", value_name = "RULE", help_heading = "Policy")]
     over_use: Option<OverUse>,
     /// Grace period for a late payment: 0 to 365, or default (90, or 30 for a monthly subscription).

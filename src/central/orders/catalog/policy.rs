@@ -56,6 +56,17 @@ impl PolicyChange {
         self.attributes.iter().flat_map(attribute_warnings).collect()
     }
 
+    /// This change for a license that is not sold yet, and has the policy `old`. If it makes the license a floating seat,
+    /// overage is refused unless the vendor says otherwise, because one job array could take any number of seats.
+    #[must_use]
+    pub fn for_new_license(mut self, old: &Policy) -> Self {
+        let becomes_floating = old.lease_seconds == 0 && self.lease_seconds.is_some_and(|lease| lease > 0);
+        if becomes_floating && old.over_use == OverUse::Allow {
+            self.over_use.get_or_insert(OverUse::Refuse);
+        }
+        self
+    }
+
     /// The rules for which it has a value.
     pub(crate) fn named(&self) -> BTreeSet<Rule> {
         let all = [

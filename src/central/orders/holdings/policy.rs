@@ -6,7 +6,7 @@ use crate::catalog::{Catalog, PolicyChange, Rule};
 use crate::line::{Edit, LineRules, OrderLine, Replacement, with_rule};
 use crate::refusal::{Result, refused};
 use documents::{LicenseTerms, RefusalReason};
-use license::{Millis, Policy};
+use license::{Millis, OverUse, Policy};
 use std::collections::BTreeSet;
 
 /// A longer term is no trial, even without a grace period.
@@ -76,6 +76,17 @@ impl Book {
             moments.extend(edges.into_iter().filter(|at| self.policy(tag, *at) != self.policy(tag, Millis(at.0 - 1))));
         }
         moments.into_iter().collect()
+    }
+
+    /// Gives a sale that makes a license floating the limit of [`PolicyChange::for_new_license`], unless the customer
+    /// already has that license with overage.
+    pub(crate) fn with_seat_limit(&self, catalog: &Catalog, tag: &str, sold: PolicyChange, at: Millis) -> PolicyChange {
+        match self.held.get(tag) {
+            None => sold.for_new_license(&catalog.get(tag).map(|listed| listed.policy.clone()).unwrap_or_default()),
+            // The limit of an earlier line would end with that line.
+            Some(own) if self.policy(tag, at).over_use == OverUse::Refuse => sold.for_new_license(&own.policy),
+            Some(_) => sold,
+        }
     }
 
     /// The rules of a new line. They must not restrict what other lines have sold for the same days.

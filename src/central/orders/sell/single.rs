@@ -25,6 +25,7 @@ impl Book {
             let end = length.end(start)?;
             check_line(quantity, start, end)?;
             let (name, export_controlled, covered_by) = (new.name, new.export_controlled, new.covered_by);
+            new.policy = self.with_seat_limit(catalog, tag, new.policy, start);
             // The order that introduces a tag defines the license, so its rules also hold for later orders.
             let policy =
                 if catalog.get(tag).is_none() { std::mem::take(&mut new.policy) } else { PolicyChange::default() };
