@@ -19,7 +19,8 @@ pub enum Verb {
         after_help = "Examples:\n  licraft rules allow SOLVER --group design\n  licraft rules allow SOLVER ann --remove"
     )]
     Allow(Rule),
-    /// Deny a license to a user, group or label, even if an allow rule matches.
+    /// Deny a license to a user, group or label, even if an allow rule matches. A product that hides a user or host
+    /// name which the rule needs is denied too.
     #[command(after_help = "Examples:\n  licraft rules deny SOLVER --group interns")]
     Deny(Rule),
     /// Reserve seats for a label, user or group. For a virtual account, use `licraft license transfer`.
@@ -33,7 +34,7 @@ pub enum Verb {
   licraft rules cap 'Operator Console' ann --remove
   licraft rules cap SOLVER --group interns 3")]
     Cap(CountedRule),
-    /// Deny products that would bypass a rule because they send no user or host name.
+    /// Deny products without a user, host name or IP address that would bypass an idle, max-borrow or subnet rule.
     #[command(after_help = "Examples:\n  licraft rules deny-unidentified '*'")]
     DenyUnidentified(Pool),
     /// Allow a user, group or label to borrow a license. Once a license has such a rule, nobody else can borrow it.

@@ -207,6 +207,21 @@ impl State {
         self.data_version() >= 11
     }
 
+    /// Whether all nodes stop every product after the account's last term and its grace period, under every policy.
+    pub(crate) fn has_last_stop(&self) -> bool {
+        self.data_version() >= 12
+    }
+
+    /// Whether all nodes deny every product that lacks a name which a deny rule or a cap needs.
+    pub(crate) fn has_required_names(&self) -> bool {
+        self.data_version() >= 12
+    }
+
+    /// Whether all nodes synchronize daily by default, and record when overage has grown.
+    pub(crate) fn has_prompt_synchronization(&self) -> bool {
+        self.data_version() >= 12
+    }
+
     /// Whether all nodes support secrets of [`crate::MAX_LONG_SECRET`] bytes.
     #[must_use]
     pub fn has_long_secrets(&self) -> bool {

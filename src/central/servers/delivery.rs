@@ -17,7 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 const PROOF_TYP: &str = "licraft-proof+jws";
 /// With the largest policy, a proof then stays below [`license::MAX_PROOF`].
 const MAX_PROOF_TERMS: usize = 64;
-/// How long a server receives an ended term. It is longer than the longest grace.
+/// How long a server receives an ended term, unless it is the last one. It is longer than the longest grace.
 const ENDED_SENT: u64 = 400 * Millis::DAY;
 /// The life of a permanent proof. Released SDKs require an expiry, and a duration in Go ends at 292 years.
 const PERMANENT: u64 = 36_525 * Millis::DAY;
@@ -222,7 +222,10 @@ fn for_server(all: &[LicenseTerms], most_ended: usize, room: usize, now: Millis)
     for license in &mut licenses {
         let mut ended: Vec<TermTerms> = license.terms.extract_if(.., |term| term.has_ended(now)).collect();
         ended.sort_by_key(|term| std::cmp::Reverse(term.end));
-        for term in ended.into_iter().filter(|term| !term.has_ended(oldest)).take(most_ended) {
+        let recent = ended.iter().filter(|term| !term.has_ended(oldest)).count();
+        // Without its last term, the license would look as if it was never sold, and products could use it as overage.
+        let needed = usize::from(license.terms.is_empty());
+        for term in ended.into_iter().take(recent.max(needed).min(most_ended)) {
             if license.terms.len() < room && license.purchased() + term.quantity <= MAX_COUNT {
                 license.terms.push(term);
             }

@@ -340,11 +340,14 @@ fn commands_infer_what_they_can(site: &Site<'_>) {
     site.says("rules keep SOLVER 1", 0, "does not allow borrowing");
 
     site.json("rules deny ESSENTIAL --user eve");
-    site.says("agent request --dir products/calls-1 --license ESSENTIAL=1", 0, "");
+    site.says("agent request --dir products/calls-1 --license ESSENTIAL=1", 1, "name the user");
+    site.json("rules deny ESSENTIAL --user eve --remove");
+    site.json("rules max-borrow ESSENTIAL 1d --user eve");
+    site.says("agent request --dir products/calls-1 --license ESSENTIAL=1 --borrow 2", 0, "");
     until("the alert", || site.run("alert list").1.contains("might apply"));
     site.check("/seats", "seats-warnings", "calls-1 bypassed it");
     site.json("rules deny-unidentified ESSENTIAL");
-    site.says("agent request --dir products/calls-1 --license ESSENTIAL=2", 1, "no user");
+    site.says("agent request --dir products/calls-1 --license ESSENTIAL=2 --borrow 2", 1, "no user");
 }
 
 fn one_file_has_all_rules(site: &Site<'_>) {

@@ -113,7 +113,7 @@ fn a_vendor_sells_renews_refunds_and_hosts() {
     step(vendor, &[], SAVE, "Customer totals across all orders");
     assert_eq!(faults_here(vendor, "central-refunded"), [""; 0]);
     synchronize();
-    asks(&lab, "north", 3, "Out of Compliance");
+    asks(&lab, "north", 3, "an order has ended or was cancelled");
     step(vendor, &[], "Renewals", "have not been renewed");
     vendor.click("a[href='/renewals/over-use']");
     step(vendor, &[], "Sell North & Co", "New subscription");

@@ -78,17 +78,30 @@ fn a_checkout_works_through_the_grace_period_and_no_longer_under_every_policy() 
 }
 
 #[test]
-fn under_the_default_policy_only_a_checkout_stops_and_overage_does_not_stop_it() {
+fn under_the_default_policy_every_product_stops_with_the_last_term_and_not_for_overage() {
     let mut server = Server::selling(Policy::default(), &[term(1, 0, 200, 1)]);
     server.join_lab(1);
     server.ask(2, 5);
     assert_eq!([0, 1].map(|product| server.on(199).start(product, 5, false)), [(5, Some(day(290))); 2]);
-    assert_eq!(server.on(289).check_out_as(0, &[("BASE", 1)], false).licenses.len(), 1);
-    assert_eq!(short(&server.on(290).check_out_as(0, &[("BASE", 1)], false)).0, 0, "a running checkout");
-    let overage = server.ask_as(3, &[("BASE", 5)], holding(0));
-    assert_eq!((short(&overage), overage.in_compliance()), ((5, None), false));
+    let borrowed = server.on(289).ask_as(2, &[("BASE", 5)], Sender { borrow_days: Some(30), ..holding(0) });
+    assert_eq!([borrowed.licenses[0].valid_until, borrowed.licenses[0].borrowed_until], [Some(day(290)); 2]);
+    let running = server.ask_as(0, &[("BASE", 1)], holding(0));
+    assert_eq!(running.licenses[0].valid_until, Some(day(290)));
+    assert!(running.next_contact < day(290), "a late renewal must arrive in time");
+    assert_eq!([0, 3].map(|product| server.on(290).ask(product, 1).0), [0, 0], "a running product, and a new one");
     server.terms(&[]);
-    assert_eq!(server.start(0, 1, false).0, 0, "nothing was ever paid");
+    assert_eq!([server.start(0, 1, false).0, server.ask(0, 1).0], [0, 1], "only a checkout needs a first term");
+}
+
+#[test]
+fn overage_in_the_grace_period_does_not_outlast_it() {
+    for policy in policies() {
+        let stop = 30 + policy.grace() / Millis::DAY;
+        let mut server = Server::selling(policy.clone(), &[term(10, 0, 30, 1)]);
+        let late = server.on(stop - 1).ask_as(0, &[("BASE", 12)], holding(0));
+        assert!(late.licenses.iter().all(|license| license.valid_until == Some(day(stop))), "{policy:?}: {late:?}");
+        assert_eq!([0, 1].map(|product| server.on(stop).ask(product, 12).0), [0, 0], "{policy:?}");
+    }
 }
 
 #[test]

@@ -3,11 +3,55 @@
 
 use super::results::{Requests, pinned};
 use super::version_6::Server;
-use license::Command;
+use fixtures::rig::{authorize, complete, create_token, entitlement, perpetual, register};
+use license::*;
 
 pub fn requests() -> Vec<Requests> {
     let mut server = Server::after(pinned(11).pop().unwrap());
     server.run(Command::UseDataVersion { version: 12 });
     assert_eq!(server.state.data_version(), 12);
-    vec![server.requests]
+    vec![server.requests, defaults(11), defaults(12)]
+}
+
+/// What version 12 decides differently for a customer who has set no option.
+fn defaults(version: u64) -> Requests {
+    let is_new = version == 12;
+    let mut server = Server::after(pinned(9).pop().unwrap());
+    server.run(Command::UseDataVersion { version });
+    let account = server.state.accounts().next().unwrap();
+    assert_eq!(account.sync.scheduled_since, Millis(0), "nobody has chosen a schedule");
+    assert_eq!(matches!(account.sync.schedule, Schedule::Daily { .. }), is_new);
+    let Account { id: account, default_va: va, .. } = *account;
+
+    let start = server.state.now();
+    let day = |n: u64| start.plus(n * Millis::DAY);
+    let sold = |tag, grace_days, end| Entitlement {
+        policy: Policy { grace_days, ..Policy::default() },
+        ..entitlement(tag, vec![Term { start, end, ..perpetual(1) }])
+    };
+    let sold =
+        vec![sold("ENDED", None, Some(day(1))), sold("GRACE", Some(100), Some(day(1))), sold("RULED", None, None)];
+    let Outcome::SyncBegun { seq } = server.run(Command::BeginSync { account }) else { panic!() };
+    server.run(complete(account, seq, sold));
+    let license = server.state.license_by_tag(account, "RULED").unwrap().id;
+    let target = RuleTarget::User("eve".into());
+    server.run(Command::SetAllocationRule { va, license, kind: RuleKind::Deny, target, count: Some(0) });
+
+    // The grace period of ENDED is over, and that of GRACE has six days left.
+    server.run_at(day(95), Command::PassTime);
+    let token = [120; 32];
+    server.run(create_token(va, token, 30, 0, false));
+    let not_before = server.state.now();
+    let not_after = not_before.plus(300 * Millis::DAY);
+    let certificate = IdCertificate { serial: [121; 16], key_hash: [121; 32], not_before, not_after };
+    let Outcome::Registered(Registered { instance, .. }) = server.run(register(token, 121, certificate)) else {
+        panic!()
+    };
+    let action = authorize(&[("ENDED", 50), ("GRACE", 50), ("RULED", 1)]);
+    let request = Command::Numbered { instance, number: 1, digest: [9; 32], action, sender: Sender::default() };
+    let Outcome::Authorized(response) = server.run(request) else { panic!() };
+    let granted = |tag| response.licenses.iter().find(|license| license.tag == tag);
+    assert_eq!([granted("ENDED").is_none(), granted("RULED").is_none()], [is_new; 2]);
+    assert_eq!(granted("GRACE").unwrap().valid_until == Some(day(101)), is_new);
+    server.requests
 }

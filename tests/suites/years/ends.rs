@@ -122,6 +122,25 @@ fn products_stop_on_the_day_that_the_manual_names() {
 }
 
 #[test]
+fn a_refund_ends_the_count_of_a_plain_agent_and_a_reduction_does_not() {
+    let mut rig = site();
+    rig.tell(0, state("active", 5, 200));
+    let mut running = rig.install(0, &[]);
+    rig.call(&mut running, Call::Request(counts("OPEN", 5))).unwrap();
+    for (day, status, count) in [(5, "active", 5), (10, "cancelled", 0)] {
+        rig.tell(day, state(status, 1, 200));
+        rig.call(&mut running, Call::Renew).unwrap();
+        assert_eq!(rig.status(&running).count("OPEN"), count, "{status}");
+        let mut new = rig.install(0, &[]);
+        assert_eq!(rig.start(&mut new, "OPEN", 50).is_ok(), count > 0, "{status}");
+    }
+    rig.on_day(500);
+    rig.synchronize();
+    let mut late = rig.install(0, &[]);
+    assert!(rig.start(&mut late, "OPEN", 50).is_err(), "the refund is not forgotten");
+}
+
+#[test]
 fn a_downgrade_is_final_while_the_rest_keeps_its_grace_period() {
     for day in [20, 35] {
         let mut rig = site();

@@ -8,7 +8,7 @@ use super::vendors::Rival;
 use super::{DAY, HOUR, NEVER, PLACES, SECOND, START, day};
 use agent::Call;
 use central::admin::Booking;
-use license::{Command, InstanceId, Millis, SeatRule};
+use license::{Command, InstanceId, Millis, Schedule, SeatRule};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use std::collections::BTreeMap;
@@ -45,6 +45,9 @@ fn lasting(mut position: Vec<BTreeMap<String, String>>) -> Vec<BTreeMap<String, 
 
 pub fn live(seed: u64, days: u64) -> Model {
     let rig = Rig::new();
+    // With a daily schedule, the server would never be outdated, and need no other reason to synchronize.
+    let schedule = Schedule::Weekly { weekday: 6, minute: 120 };
+    rig.ledger.must(Command::SetSyncSchedule { account: rig.account, schedule });
     let grace = TAGS.into_iter().zip(GRACES[seed as usize % GRACES.len()].map(|days| days * DAY)).collect();
     let mut life = Life {
         model: Model { now: rig.now(), grace, ..Model::default() },

@@ -178,14 +178,26 @@ impl Model {
     fn judge_start(&mut self, checkout: &Holder, shown: &Shown) {
         let &Holder { place, tag, wants, .. } = checkout;
         let works = shown.count == wants;
-        if tag == OPEN {
-            let is_covered = self.plan.usable(&[0, 1, 2], tag, self.grace[tag], self.now) > 0;
-            self.require(works == is_covered, "a checkout works exactly until the grace is over", tag);
-        } else if self.grace_has_room(checkout, wants as i64) {
+        if tag != OPEN && self.grace_has_room(checkout, wants as i64) {
             self.require(works, "a checkout starts during the grace", tag);
             self.count("checkout in the grace", self.room(place, tag, booked) <= 0);
         }
         self.count(if works { "checkout" } else { "checkout denied" }, true);
+    }
+
+    /// Whether the account has a term that is current or in its grace period.
+    fn has_term(&self, tag: Tag) -> bool {
+        self.plan.usable(&[0, 1, 2], tag, self.grace[tag], self.now) > 0
+    }
+
+    /// "Once no term of the license or of a substitute is current or in its grace period, all products stop." Until
+    /// then, the default policy grants everything.
+    fn judge_open(&mut self, holder: &Holder, shown: &Shown) {
+        if !self.has_term(OPEN) {
+            self.require(shown.count == 0, "nothing is granted after the last term and its grace", OPEN);
+        } else if holder.told.borrowed_until <= Some(self.now) {
+            self.require(shown.count == holder.wants, "overage is granted while a term remains", OPEN);
+        }
     }
 
     pub fn lacks(&self, place: usize, tag: Tag) -> u64 {
@@ -288,15 +300,17 @@ impl Model {
             let (has, why) = (shown.count, shown.refusal.rsplit(')').next().unwrap());
             self.tell(format!("{id}{} in {place}: {had} -> {has} of {wants} {tag} {dates:?}{why}", old.label));
         }
-        let sure = if old.overdue || now >= old.ends { 0 } else { had };
+        let sure = if old.overdue || now >= old.ends || tag == OPEN && !self.has_term(OPEN) { 0 } else { had };
         self.require(shown.count >= sure.min(wants), "a product keeps its license until the grace is over", tag);
         // It is judged as if it had only what it surely has.
         self.holders.entry(id).and_modify(|h| (h.told.count, h.uses) = (sure, sure));
         if old.is_checkout && wants > 0 {
             self.judge_start(&old, &shown);
         }
-        if shown.count < wants && old.told.borrowed_until <= Some(now) && !(old.is_checkout && tag == OPEN) {
-            let paid = tag == OPEN || self.due(&old) >= wants as i64 - sure as i64;
+        if tag == OPEN {
+            self.judge_open(&old, &shown);
+        } else if shown.count < wants && old.told.borrowed_until <= Some(now) {
+            let paid = self.due(&old) >= wants as i64 - sure as i64;
             self.require(!paid, "what is paid for is granted", tag);
             self.judge_cause(&old, &shown.refusal, wants as i64 - sure as i64);
         }

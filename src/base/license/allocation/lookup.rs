@@ -90,6 +90,7 @@ impl PoolRules {
 pub(crate) struct Rules<'a> {
     own: Option<&'a PoolRules>,
     general: Option<&'a PoolRules>,
+    has_required_names: bool,
 }
 
 impl<'a> Rules<'a> {
@@ -133,11 +134,27 @@ impl<'a> Rules<'a> {
 
     /// A restriction that might apply to an instance if the server knew this part of its identity.
     pub fn bypassed(self, occasion: Occasion, instance: &Instance) -> Option<(MemberKind, &'a AllocationRule)> {
+        self.first_bypassed(occasion, instance, |_, _| true)
+    }
+
+    /// A deny rule or a cap that an instance would escape because it has no user, or no host.
+    pub fn requiring(self, name: MemberKind, occasion: Occasion, instance: &Instance) -> Option<&'a AllocationRule> {
+        let counts = |need, kind: RuleKind| need == name && kind.requires_names();
+        self.first_bypassed(occasion, instance, counts).map(|(_, rule)| rule)
+    }
+
+    fn first_bypassed(
+        self,
+        occasion: Occasion,
+        instance: &Instance,
+        counts: impl Fn(MemberKind, RuleKind) -> bool,
+    ) -> Option<(MemberKind, &'a AllocationRule)> {
         let has_fixed_group = instance.holder.as_ref().is_some_and(|holder| holder.fixed_group.is_some());
         let needs = self.layers().flat_map(|layer| &layer.by_need);
         let mut unmet = needs.filter(|((own, need), _)| *own == occasion && instance.lacks(*need));
         unmet.find_map(|(&(_, need), rules)| {
-            let rule = rules.iter().find(|rule| instance.targets().all(|own| own != rule.target))?;
+            let mut rules = rules.iter().filter(|rule| counts(need, rule.kind));
+            let rule = rules.find(|rule| instance.targets().all(|own| own != rule.target))?;
             // Such a product could not join another group by its names anyway.
             let is_moot = has_fixed_group && need != MemberKind::Subnet && matches!(rule.target, RuleTarget::Group(_));
             (!is_moot).then_some((need, &**rule))
@@ -159,7 +176,16 @@ impl<'a> Rules<'a> {
         {
             return Some(Exclusion::Unidentified(missing, rule));
         }
-        (self.has(allow) && self.matching(allow, instance).next().is_none()).then_some(Exclusion::NotAllowed(allow))
+        if self.has(allow) && self.matching(allow, instance).next().is_none() {
+            return Some(Exclusion::NotAllowed(allow));
+        }
+        let names: &[MemberKind] = match occasion {
+            _ if !self.has_required_names => &[],
+            // A request without a user has a denial of its own; see `State::rule_needing_user`.
+            Occasion::Request => &[MemberKind::Host],
+            Occasion::Borrowing | Occasion::Idleness => &[MemberKind::User, MemberKind::Host],
+        };
+        names.iter().find_map(|&name| Some(Exclusion::Unidentified(name, self.requiring(name, occasion, instance)?)))
     }
 
     /// The same as the text of the deciding rules.
@@ -212,7 +238,11 @@ impl State {
     }
 
     pub(crate) fn rules(&self, va: VirtualAccountId, license: LicenseId) -> Option<Rules<'_>> {
-        let rules = Rules { own: self.stored_rules((va, license)), general: self.stored_rules((va, LicenseId::ALL)) };
+        let rules = Rules {
+            own: self.stored_rules((va, license)),
+            general: self.stored_rules((va, LicenseId::ALL)),
+            has_required_names: self.has_required_names(),
+        };
         (rules.own.is_some() || rules.general.is_some()).then_some(rules)
     }
 }

@@ -35,6 +35,7 @@ pub(crate) use reservations::{Reservations, Reserved, Unused};
 pub(crate) use substitutes::Substitution;
 
 use crate::basics::{AccountId, Cause, Denial, LicenseId, Millis, PoolKey, RefusedLicense, VirtualAccountId};
+use crate::frozen::version_11;
 use crate::products::Instance;
 use crate::state::State;
 use lookup::Exclusion;
@@ -133,22 +134,12 @@ impl State {
         matches!(exclusion, Some(Exclusion::NotAllowed(_))) && revision.is_some_and(|revision| now < revision.settles)
     }
 
-    /// A rule that a request would escape because it has no user. A device needs none unless each user has a cap.
+    /// A deny rule or a cap that a request would escape because it has no user.
     pub(crate) fn rule_needing_user(&self, instance: &Instance, license: LicenseId) -> Option<&AllocationRule> {
-        let rules = self.rules(instance.va, license)?;
-        let each_user = rules.get(RuleKind::Cap, &RuleTarget::EACH_USER);
-        if !self.has_allocation() || !instance.ephemeral {
-            return each_user;
+        if !self.has_required_names() {
+            return version_11::rule_needing_user(self, instance, license);
         }
-        let has_fixed_group = instance.holder.as_ref().is_some_and(|holder| holder.fixed_group.is_some());
-        let is_for_users = |rule: &&AllocationRule| match rule.target {
-            RuleTarget::User(_) => true,
-            RuleTarget::Group(id) => {
-                !has_fixed_group && self.group_members(id).next().is_some_and(|first| first.kind == MemberKind::User)
-            }
-            RuleTarget::Label(_) | RuleTarget::Everyone => false,
-        };
-        each_user.or_else(|| rules.of(RuleKind::Deny).chain(rules.of(RuleKind::Cap)).find(is_for_users))
+        self.rules(instance.va, license)?.requiring(MemberKind::User, Occasion::Request, instance)
     }
 
     /// All caps that apply to an instance, each with the target whose products it counts.

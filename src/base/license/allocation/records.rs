@@ -29,7 +29,7 @@ pub enum RuleKind {
     /// Once a license has such a rule, nobody gets it without one.
     Allow,
     Deny,
-    /// Denies the products that would bypass a rule because they send no user or host.
+    /// Denies the products that would bypass any rule because they have no user, host or address.
     DenyUnidentified,
     /// Once a license has such a rule, nobody borrows it without one.
     AllowBorrow,
@@ -102,6 +102,11 @@ impl RuleKind {
             Self::Cap | Self::Deny | Self::DenyBorrow | Self::MaxBorrow | Self::IdleTimeout => true,
             Self::Reserve | Self::Allow | Self::AllowBorrow | Self::DenyUnidentified | Self::Keep => false,
         }
+    }
+
+    /// Whether a product that lacks a name with which such a rule is compared is denied.
+    pub(crate) const fn requires_names(self) -> bool {
+        matches!(self, Self::Cap | Self::Deny | Self::DenyBorrow)
     }
 
     /// A rule of this kind in words.

@@ -33,7 +33,9 @@ impl State {
     fn bypass(&self, rule: &AllocationRule, now: Millis) -> Option<&Bypass> {
         let bypass = self.rule_uses.get(&rule.key())?.bypass.as_ref()?;
         let license = if rule.license == LicenseId::ALL { bypass.license } else { rule.license };
-        let is_closed = self.rules(rule.va, license)?.has(RuleKind::DenyUnidentified);
+        let is_required = rule.kind.requires_names() && bypass.missing != MemberKind::Subnet;
+        let is_closed =
+            (is_required && self.has_required_names()) || self.rules(rule.va, license)?.has(RuleKind::DenyUnidentified);
         (!is_closed && now < bypass.at.plus(BYPASS_MEMORY)).then_some(bypass)
     }
 

@@ -21,7 +21,8 @@ pub struct CommandOptions {
     pub host: Option<String>,
     /// For [`Command::Numbered`]: the machine for which licenses per device count.
     pub machine: Option<String>,
-    /// For [`Command::Numbered`]: the product stops after the term and its grace period under every policy.
+    /// For [`Command::Numbered`]: the product stops after the term and its grace period under every policy. From data
+    /// version 12 on, all products do, and this only adds that a license which never had a term is denied.
     pub enforces: bool,
     /// For [`Command::Numbered`]: the product has stopped using its borrowed licenses offline. It keeps those that it
     /// requests, so a seat becomes a lease without a moment in which a waiter could take it.

@@ -6,6 +6,7 @@ pub(crate) mod sentence_erasure;
 pub(crate) mod sentences;
 pub(crate) mod upgrades;
 pub(crate) mod version_1;
+pub(crate) mod version_11;
 pub(crate) mod version_3;
 pub(crate) mod version_4;
 pub(crate) mod version_5;

@@ -1,10 +1,12 @@
 //! What the records of one data version need to be those of the next.
 
-use super::{version_3, version_9};
+use super::{version_3, version_9, version_11};
 use crate::allocation::{AllocationRule, PoolRules};
+use crate::basics::Millis;
 use crate::messages::{EventValues, Spelling};
 use crate::pools::{Excess, Pool};
 use crate::state::{Apply, Done, Outcome};
+use crate::synchronization::Schedule;
 
 impl Apply<'_> {
     pub fn use_data_version(&mut self, version: u64) -> Done {
@@ -45,6 +47,9 @@ impl Apply<'_> {
         }
         if begins(11) {
             self.give_pool_alerts_values();
+        }
+        if begins(12) {
+            self.begin_daily_synchronization();
         }
         self.note_product_hosts();
         // A new server starts with the newest version.
@@ -87,6 +92,18 @@ impl Apply<'_> {
         for pool in Vec::from_iter(self.state.pools.rows().filter(has_alert).cloned()) {
             self.alert_shortage(&pool);
             self.alert_terms(&pool, self.announced_stop(&pool));
+        }
+    }
+
+    /// Gives the new default schedule to the accounts whose administrator has never chosen one.
+    fn begin_daily_synchronization(&mut self) {
+        for id in Vec::from_iter(self.state.accounts.keys().copied()) {
+            self.change_account(id, |account| {
+                let sync = &mut account.sync;
+                if sync.scheduled_since == Millis(0) && sync.schedule == version_11::DEFAULT_SCHEDULE {
+                    sync.schedule = Schedule::default();
+                }
+            });
         }
     }
 

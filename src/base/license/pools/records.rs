@@ -38,6 +38,8 @@ pub struct Pool {
     pub unmet: u64,
     pub unmet_by_shortage: u64,
     pub excess: Option<Excess>,
+    /// When the excess last grew. 0 before data version 12.
+    pub excess_grew: Millis,
 }
 
 /// The part of a shortage that no ended term explains: overage, or licenses that were transferred while in use.
@@ -93,6 +95,7 @@ impl Pool {
             unmet: 0,
             unmet_by_shortage: 0,
             excess: None,
+            excess_grew: Millis(0),
         }
     }
 

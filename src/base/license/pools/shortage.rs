@@ -7,7 +7,7 @@
 use super::supply::Lapse;
 use super::{Excess, Pool};
 use crate::basics::{AccountId, Millis, VirtualAccountId};
-use crate::frozen::version_9;
+use crate::frozen::{version_9, version_11};
 use crate::state::State;
 use crate::terms::{ENFORCE_AFTER, License, OverUse};
 use smallvec::SmallVec;
@@ -126,15 +126,15 @@ impl State {
         pool.shortage().saturating_sub(pool.excess.map_or(0, |excess| excess.quantity))
     }
 
-    /// The end of a grace period that has begun at `since` without the end of a term. It does not outlast the account's
-    /// last term if that has less grace than the policy gives.
+    /// The end of a grace period that has begun at `since` without the end of a term. It does not outlast that of the
+    /// account's last term.
     fn stop_after(&self, license: &License, since: Millis) -> Millis {
-        let stop = since.plus(license.policy.grace());
-        if self.group(&license.id).iter().all(|id| self.license(*id).is_none_or(|license| license.ends.is_empty())) {
-            return stop;
+        if !self.has_last_stop() {
+            return version_11::stop_after(self, license, since);
         }
-        let shortened = self.account_lapse(license).filter(|last| last.stop < last.end.plus(license.policy.grace()));
-        shortened.map_or(stop, |last| last.stop.min(stop))
+        let stop = since.plus(license.policy.grace());
+        let last_term = self.account_lapse(license).filter(|last| last.end > Millis(0));
+        last_term.map_or(stop, |last| last.stop.min(stop))
     }
 
     /// When the grace of a holder with this rank is over. `None`: never.
@@ -144,7 +144,8 @@ impl State {
             return Some(self.allowed_until(va, license, rank)?.plus(policy.grace()));
         }
         if !policy.ends() {
-            return None;
+            let stop = self.enforced_until(va, license)?;
+            return self.stops_every_product(license).then_some(stop);
         }
         let by_terms = match self.cover(va, license, rank, policy.over_use) {
             Cover::Always => return None,

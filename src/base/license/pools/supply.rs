@@ -309,19 +309,33 @@ impl State {
         Some(last)
     }
 
-    /// When a product that enforces its term stops, under a policy that takes no license away. Overage is granted in
-    /// any virtual account, so the terms of the whole account count. `None`: never, or the policy sets the date itself.
-    pub(crate) fn enforced_until(&self, license: &License) -> Option<Millis> {
+    /// When products stop under a policy that allows overage and sets no grace period. Overage is granted in any virtual
+    /// account, so the terms of the whole account count. `None`: never, or the policy sets the date itself.
+    pub(crate) fn enforced_until(&self, va: VirtualAccountId, license: &License) -> Option<Millis> {
         if !self.has_orders() || license.policy.ends() {
+            return None;
+        }
+        // Each request asks this, and a perpetual license need not read the other virtual accounts.
+        let is_perpetual = |term: &Term| term.end.is_none() && term.start <= self.meta.expiry;
+        if self.pool(va, license.id).is_some_and(|pool| pool.terms.iter().any(is_perpetual)) {
             return None;
         }
         Some(self.account_lapse(license)?.stop)
     }
 
-    /// The denial for a product that enforces its term, after [`Self::enforced_until`].
+    /// Whether [`Self::enforced_until`] also binds the products that do not ask for it. A license that the vendor has
+    /// given to the account without ever selling a term has no end, and they can use it as overage.
+    pub(crate) fn stops_every_product(&self, license: &License) -> bool {
+        self.has_last_stop() && self.account_pools(license).next().is_some()
+    }
+
+    /// The denial after [`Self::enforced_until`].
     pub(crate) fn denial_by_term(&self, va: VirtualAccountId, license: &License) -> Option<Denial> {
         let now = self.meta.expiry;
-        self.enforced_until(license).filter(|stop| *stop <= now)?;
+        if self.pool(va, license.id).is_some_and(|pool| pool.purchased_at(now) > 0) {
+            return None;
+        }
+        self.enforced_until(va, license).filter(|stop| *stop <= now)?;
         let end = self.account_lapse(license)?.end;
         let next =
             self.serving_pools(va, license.id).filter_map(|pool| pool.next_start(now)).min().map(Cause::NotStarted);

@@ -77,11 +77,15 @@ impl LicenseStatus {
 }
 
 impl State {
-    /// Adds the dates for a product that enforces its term under a policy that takes no license away.
+    /// Adds the dates for a product that asks to stop after its term. From data version 12 on, every product has them.
     pub fn add_enforced_dates(&self, instance: &Instance, authorization: &mut Authorization) {
+        if self.has_last_stop() {
+            return;
+        }
         let Some(va) = self.virtual_account(instance.va) else { return };
         for status in &mut authorization.licenses {
-            let stop = self.license_by_tag(va.account, &status.tag).and_then(|license| self.enforced_until(license));
+            let license = self.license_by_tag(va.account, &status.tag);
+            let stop = license.and_then(|license| self.enforced_until(va.id, license));
             status.valid_until = status.valid_until.into_iter().chain(stop).min();
         }
     }

@@ -34,7 +34,7 @@ impl State {
 
     /// When a product must stop using a license by itself. Which of several seats ends, the server says at a renewal.
     pub(crate) fn valid_until(&self, instance: &Instance, license: &License) -> Option<Millis> {
-        let id = license.policy.ends().then_some(license.id)?;
+        let id = license.id;
         self.grace_ends(
             instance.va,
             license,

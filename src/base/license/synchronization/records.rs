@@ -27,9 +27,9 @@ pub enum Schedule {
 }
 
 impl Default for Schedule {
-    /// In the night to Sunday. This is often enough that one failure makes no account overdue.
+    /// Every night, so that a purchase or a refund arrives within a day.
     fn default() -> Self {
-        Self::Weekly { weekday: 6, minute: 120 }
+        Self::Daily { minute: 120 }
     }
 }
 
@@ -85,7 +85,7 @@ pub struct SyncState {
     /// `due` has passed, and there is an alert.
     pub overdue: bool,
     pub schedule: Schedule,
-    /// When `schedule` was set.
+    /// When an administrator set `schedule`. 0 while it is the default.
     pub scheduled_since: Millis,
     /// Central knows that the account is closed, and has released its virtual account there.
     pub closed: bool,

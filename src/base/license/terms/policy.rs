@@ -115,7 +115,7 @@ impl Policy {
         self.grace_days.map_or(ENFORCE_AFTER, |days| days.saturating_mul(Millis::DAY))
     }
 
-    /// Whether products lose the license after the grace. Otherwise they only may restrict their functions.
+    /// Whether the terms of each virtual account decide when its products stop. Otherwise those of the whole account do.
     #[must_use]
     pub fn ends(&self) -> bool {
         self.over_use != OverUse::Allow || self.grace_days.is_some()

@@ -57,20 +57,44 @@ fn the_sites_domains_join_the_users_of_existing_rules_and_holders() {
 }
 
 #[test]
-fn a_product_without_a_user_is_reported_and_can_be_denied() {
+fn a_product_that_hides_a_name_does_not_escape_a_deny_rule_or_a_cap() {
+    for (kind, count) in [(Deny, 0), (Cap, 1), (RuleKind::DenyBorrow, 0)] {
+        for (missing, member) in [(User, "eve"), (Host, "lab-*")] {
+            let mut farm = Farm::with([4, 1, 1], OverUse::Refuse);
+            let interns = farm.group("interns", &[(missing, member)]);
+            farm.allocate(ALL, kind, &interns, Some(count));
+            let is_denied = |hidden: Option<MemberKind>, borrow_days| {
+                let name = |part, name: &str| if hidden == Some(part) { String::new() } else { name.to_owned() };
+                let describe = |inquiry: &mut Inquiry| {
+                    inquiry.user = name(User, "ann");
+                    inquiry.host = name(Host, "desk");
+                    inquiry.borrow_days = borrow_days;
+                };
+                farm.explain(0, describe).denial.is_some()
+            };
+            let other = if missing == User { Host } else { User };
+            let denials = [None, Some(other), Some(missing)].map(|hidden| is_denied(hidden, Some(3)));
+            assert_eq!(denials, [false, false, true], "{kind} {member}");
+            assert_eq!(is_denied(Some(missing), None), kind != RuleKind::DenyBorrow, "{kind} {member}");
+        }
+    }
+    let mut farm = with_substitute(DATA_VERSION, [1, 4]);
+    farm.allocate(1, Deny, &user("eve"), Some(0));
+    assert_eq!([0, 1].map(|n| farm.ask_as(n, 1, "").0), [1, 0], "the rule of a substitute");
+}
+
+#[test]
+fn a_product_that_bypasses_a_borrowing_period_is_reported_and_can_be_denied() {
     let mut farm = Farm::with([4, 1, 1], OverUse::Refuse);
     let interns = farm.group("interns", &[]);
-    farm.allocate(0, Deny, &interns, Some(0));
+    farm.allocate(0, MaxBorrow, &interns, Some(3_600));
     farm.group("interns", &[(User, "eve")]);
-    assert_eq!(farm.ask_as(0, 1, "").0, 1);
+    assert!(farm.borrows(0, [1, 0, 0], ""));
     assert!(farm.warnings().starts_with("host-100 bypassed it"), "{}", farm.warnings());
     assert_eq!(farm.server.state.bypassed_rules(Millis(farm.server.now).plus(9 * Millis::DAY)).count(), 0);
     farm.allocate(ALL, DenyUnidentified, &RuleTarget::Everyone, Some(0));
-    assert_eq!(
-        farm.ask_as(1, 1, ""),
-        (0, "deny products with no user, to which \"deny group interns\" might apply".into())
-    );
-    assert_eq!(farm.request(1, [0, 1, 0], once(""), false).held, [0, 1, 0]);
+    assert!(!farm.borrows(1, [1, 0, 0], ""));
+    assert_eq!(farm.ask_as(1, 1, "").0, 1);
     assert_eq!(farm.warnings(), "");
 }
 

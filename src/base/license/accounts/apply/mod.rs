@@ -10,11 +10,12 @@ use crate::alerts::{AlertKey, AlertKind};
 use crate::basics::{
     AccountId, MAX_MESSAGE, MAX_NAME, MAX_TEXT, Reason, Refusal, VendorId, VirtualAccountId, at, inputs, refuse,
 };
+use crate::frozen::version_11;
 use crate::history::{DeletedKind, Severity};
 use crate::messages::{AlertValues, EventValues, NewAlert, Note, Text};
 use crate::secrets::Sealed;
 use crate::state::{Apply, Done, Outcome};
-use crate::synchronization::SyncState;
+use crate::synchronization::{Schedule, SyncState};
 
 impl Apply<'_> {
     /// Requests an account for a virtual account of a smart account.
@@ -40,6 +41,8 @@ impl Apply<'_> {
         }
         let id = AccountId(self.next_id());
         let default_va = VirtualAccountId(self.next_id());
+        let schedule =
+            if self.state.has_prompt_synchronization() { Schedule::default() } else { version_11::DEFAULT_SCHEDULE };
         let account = Account {
             id,
             name: name.clone(),
@@ -55,7 +58,7 @@ impl Apply<'_> {
             next_keys: None,
             code: code.clone(),
             server: None,
-            sync: SyncState::default(),
+            sync: SyncState { schedule, ..SyncState::default() },
             instances: 0,
             contact: contact.clone(),
             vendor,

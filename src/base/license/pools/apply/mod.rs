@@ -158,8 +158,13 @@ impl Apply<'_> {
             quantity = unexplained.min(quantity + shortage - before).max(quantity);
         }
         let since = pool.excess.map_or(known, |excess| excess.since);
-        self.state.pools.edit(&(va, license), self.changes)?.excess =
-            (quantity > 0).then_some(Excess { quantity, since });
+        let has_grown = quantity > pool.excess.map_or(0, |excess| excess.quantity);
+        let records_growth = self.state.has_prompt_synchronization();
+        let pool = self.state.pools.edit(&(va, license), self.changes)?;
+        pool.excess = (quantity > 0).then_some(Excess { quantity, since });
+        if has_grown && records_growth {
+            pool.excess_grew = self.now;
+        }
         self.state.shortage_date(self.state.pool(va, license)?).or(Some(known))
     }
 

@@ -229,7 +229,10 @@ impl Apply<'_> {
 
     /// Why an instance may have none of a license.
     pub fn barred(&self, instance: &Instance, license: &License, release_date: &str) -> Option<Denial> {
-        let by_term = || self.enforces.then(|| self.state.denial_by_term(instance.va, license)).flatten();
+        let by_term = || {
+            let denial = self.state.denial_by_term(instance.va, license)?;
+            (self.enforces || self.state.stops_every_product(license)).then_some(denial)
+        };
         let is_undated =
             release_date.is_empty() && self.state.has_term_ends() && license.policy.requires_release_date();
         instance.barred(license, release_date).or(is_undated.then_some(Denial::ReleaseDateMissing)).or_else(by_term)
