@@ -194,6 +194,12 @@ fn not_exchanged(what: &str, error: UpstreamError) -> AdminError {
         _ => Kind::State,
     };
     let failure = AdminError::new(kind, what).because(error.to_string());
+    if matches!(error, UpstreamError::NoCentral) {
+        return failure.hint(
+            "write a request file with `licraft sync export-request FILE`, send it to the vendor, and load the response \
+             with `licraft sync import-response FILE`. To use the network, run `licraft vendor set VENDOR --url URL`",
+        );
+    }
     match error.refused_field() {
         Some(field) => failure.at(field).refused_by_central(),
         None => failure,

@@ -30,7 +30,8 @@ pub struct Args {
 
 #[derive(Subcommand, Debug)]
 enum Verb {
-    /// Synchronize now and wait for the response. Without an account, all active ones are synchronized.
+    /// Synchronize now and wait for the response. Without an account, all active ones are synchronized. An
+    /// air-gapped server uses export-request instead.
     #[command(after_help = "Examples:\n  licraft sync now\n  licraft sync now --account TEST")]
     Now(Of),
     /// Show when each account was synchronized and when it is due.

@@ -36,7 +36,7 @@ pub enum UpstreamError {
     AccountUnknown(AccountId),
     #[error("account {name:?} is {status}; {hint}")]
     Status { name: String, status: AccountStatus, hint: &'static str },
-    #[error("the address of central is not set; set it with `licraft vendor set VENDOR --url URL`, or exchange files")]
+    #[error("its vendor has no URL, so this server exchanges files with central")]
     NoCentral,
     /// Central was not reached, had an error, or refused.
     #[error(transparent)]
@@ -203,7 +203,7 @@ impl Upstream {
     ///
     /// # Errors
     /// When central is not reached or refuses, or its response is not valid. The reason is stored in the account, and
-    /// the request stays outstanding.
+    /// the request stays outstanding. Without a URL of central, nothing changes.
     pub async fn synchronize(&self, id: AccountId, actor: &str) -> Result<Synchronized> {
         let turn = self.turn(id);
         let _turn = turn.lock().await;
@@ -236,10 +236,11 @@ impl Upstream {
     }
 
     async fn exchange(&self, id: AccountId, actor: &str) -> Result<Synchronized> {
+        // A request that cannot be sent must not begin, because it would freeze the usage of the next request file.
+        let url = self.central_url(id)?;
         let request = self.begin_sync(id, actor).await?;
         let seq = self.outstanding(id)?.1.seq;
         let exchange = async {
-            let url = self.central_url(id)?;
             let response = self.link.post(&url, request.clone()).await?;
             self.take(id, &response, actor).await?;
             self.follow_central(&url, request, &response).await;
@@ -268,7 +269,6 @@ impl Upstream {
             return Ok(());
         }
         self.commit(actor, Command::CloseAccount { account: id }).await?;
-        self.central_url(id)?;
         self.synchronize(id, actor).await.map(drop)
     }
 

@@ -28,13 +28,13 @@ const CLOCK_MARGIN: u64 = MINUTE;
 const TERM_JITTER: u64 = 8 * MINUTE;
 /// While products use a license that has expired or is suspended, the payment can arrive at any time.
 const UNPAID_PAUSE: u64 = 4 * HOUR;
-/// Denials cause a synchronization at most this often. Without a new denial, the pause grows with the time since the
-/// last one: up to one limit while a product waits for a seat, and up to another otherwise.
-const DENIAL_PAUSE: u64 = 5 * MINUTE;
+/// Denials and overage cause a synchronization at most this often. Without a new one, the pause grows with the time
+/// since the last one: up to one limit while a product waits for a seat, and up to another otherwise.
+const SHORTAGE_PAUSE: u64 = 5 * MINUTE;
 const WAITING_PAUSE: u64 = 15 * MINUTE;
-const OLD_DENIAL_PAUSE: u64 = 6 * HOUR;
-/// Short, because a user is waiting.
-const DENIAL_JITTER: u64 = MINUTE;
+const OLD_SHORTAGE_PAUSE: u64 = 6 * HOUR;
+/// Short, because a user is waiting, or an administrator is told to buy.
+const SHORTAGE_JITTER: u64 = MINUTE;
 
 /// What causes an automatic synchronization.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -42,6 +42,7 @@ pub enum Trigger {
     Schedule,
     Term,
     Denial,
+    Overage,
 }
 
 impl Trigger {
@@ -51,6 +52,7 @@ impl Trigger {
             Self::Schedule => "schedule",
             Self::Term => "start or end of a term",
             Self::Denial => "denied license",
+            Self::Overage => "overage",
         }
     }
 }
@@ -91,8 +93,9 @@ pub fn plan(state: &State, account: &Account) -> Option<(Millis, Trigger)> {
     }
     let for_term = pools(state, account).filter_map(|pool| around_terms(state, pool, last)).min();
     let for_term = for_term.map(|time| (spread(time.plus(CLOCK_MARGIN), TERM_JITTER), Trigger::Term));
-    let for_denial = after_denials(state, account, last).map(|time| (spread(time, DENIAL_JITTER), Trigger::Denial));
-    [Some(regular), for_term, for_denial].into_iter().flatten().min()
+    let for_denial = after_denials(state, account, last).map(|time| (spread(time, SHORTAGE_JITTER), Trigger::Denial));
+    let for_overage = after_overage(state, account, last).map(|time| (spread(time, SHORTAGE_JITTER), Trigger::Overage));
+    [Some(regular), for_term, for_denial, for_overage].into_iter().flatten().min()
 }
 
 pub(super) fn pools<'a>(state: &'a State, account: &Account) -> impl Iterator<Item = &'a Pool> {
@@ -122,8 +125,8 @@ fn around_terms(state: &State, pool: &Pool, last: Millis) -> Option<Millis> {
     first.into_iter().chain(while_unpaid(pool, last)).min()
 }
 
-/// The time after `last` that unpaid use calls for. This outlasts the grace period, because a policy that allows
-/// overage causes no denials.
+/// The time after `last` that unpaid use calls for. A policy that allows overage causes no denials during the grace
+/// period.
 fn while_unpaid(pool: &Pool, last: Millis) -> Option<Millis> {
     let has_lapsed = |end: Millis| pool.purchased_at(Millis(end.0.saturating_sub(1))) > pool.purchased;
     let mut ends = pool.terms.iter().filter_map(|term| term.end);
@@ -133,7 +136,7 @@ fn while_unpaid(pool: &Pool, last: Millis) -> Option<Millis> {
 }
 
 /// The time after `last` that denials call for. This holds even if the demand is not shared with the vendor, although
-/// the time hints at a denial: otherwise a purchase that ends the shortage could take a week to arrive.
+/// the time hints at a denial: otherwise a purchase that ends the shortage could take a day to arrive.
 fn after_denials(state: &State, account: &Account, last: Millis) -> Option<Millis> {
     let demands = state.virtual_accounts(account.id).flat_map(|va| state.unmet_demands(va.id));
     let demands: Vec<_> = demands.filter(|demand| order_could_meet(demand)).collect();
@@ -143,13 +146,24 @@ fn after_denials(state: &State, account: &Account, last: Millis) -> Option<Milli
         let recent = state.demand_log(pool.va, pool.license).rev().take_while(|entry| entry.at > last);
         denials.extend(recent.filter(|entry| entry.kind == DemandKind::Denied).map(|entry| entry.at));
     }
-    if let Some(new) = denials.iter().copied().filter(|time| *time > last).min() {
-        return Some(new.max(last.plus(DENIAL_PAUSE)));
-    }
     let is_waiting = demands.iter().any(|demand| demand.is_standing && demand.expires.is_some());
-    let longest = if is_waiting { WAITING_PAUSE } else { OLD_DENIAL_PAUSE };
-    let quiet = last.0.saturating_sub(denials.iter().max()?.0);
-    Some(last.plus(quiet.clamp(DENIAL_PAUSE, longest)))
+    braked(&denials, last, if is_waiting { WAITING_PAUSE } else { OLD_SHORTAGE_PAUSE })
+}
+
+/// The time after `last` that overage calls for. The customer may have just bought what the products use.
+fn after_overage(state: &State, account: &Account, last: Millis) -> Option<Millis> {
+    let growths = pools(state, account).filter_map(|pool| Some(pool.excess?.since.max(pool.excess_grew)));
+    braked(&Vec::from_iter(growths), last, OLD_SHORTAGE_PAUSE)
+}
+
+/// When to ask central about the shortages that began at these `times`: soon after a new one, and then less and less
+/// often, but at least every `longest`.
+fn braked(times: &[Millis], last: Millis, longest: u64) -> Option<Millis> {
+    if let Some(new) = times.iter().copied().filter(|time| *time > last).min() {
+        return Some(new.max(last.plus(SHORTAGE_PAUSE)));
+    }
+    let quiet = last.0.saturating_sub(times.iter().max()?.0);
+    Some(last.plus(quiet.clamp(SHORTAGE_PAUSE, longest)))
 }
 
 /// The customer's own caps and deny rules are no reason to ask central.

@@ -929,6 +929,11 @@ async fn files_have_the_same_bytes_as_the_network() {
     scene.node.import(&online, false, "admin").await.unwrap();
     assert_eq!(scene.ledger.state().account(by_file).unwrap().status, AccountStatus::Active);
 
+    // "Synchronize now" must neither raise an alert nor freeze the next request file.
+    let before = scene.ledger.state();
+    assert_matches!(scene.node.synchronize(by_file, "admin").await, Err(UpstreamError::NoCentral));
+    assert!(scene.ledger.state().records().eq(before.records()), "the state has changed");
+
     let (status, _, error) = central_cli(&scene.central.home(), &args);
     assert_eq!(status, 1);
     assert!(error.contains("cannot write") && error.contains("the response will be the same"), "{error}");

@@ -59,6 +59,12 @@ impl Shop {
         self.ledger.must(Command::Numbered { instance, number: 1, digest: [serial; 32], action, sender });
     }
 
+    /// Keeps the regular synchronizations out of the way of those that a test counts.
+    fn synchronize_weekly(&self) {
+        let schedule = Schedule::Weekly { weekday: 6, minute: 120 };
+        self.ledger.must(Command::SetSyncSchedule { account: self.account, schedule });
+    }
+
     fn renew_subscription(&self) {
         self.act("renew", "A", json!({"reference": "B", "days": 60})).unwrap();
     }
@@ -68,7 +74,41 @@ async fn subscriber() -> Shop {
     let shop = Shop::new();
     shop.add("A", json!([{"tag": "X", "quantity": 10, "days": 19, "policy": {"over_use": "refuse"}}])).unwrap();
     shop.register().await;
+    shop.synchronize_weekly();
     shop
+}
+
+#[tokio::test]
+async fn a_server_synchronizes_daily_by_default() {
+    let shop = Shop::new();
+    shop.add("A", json!([{"tag": "X", "quantity": 1}])).unwrap();
+    shop.register().await;
+    shop.run_until(midnight("2030-01-14")).await;
+    assert_eq!(shop.run_until(midnight("2030-01-21")).await.len(), 7);
+}
+
+#[tokio::test]
+async fn new_overage_fetches_a_purchase_within_minutes_and_lasting_overage_backs_off() {
+    let shop = Shop::new();
+    shop.add("A", json!([{"tag": "X", "quantity": 1}])).unwrap();
+    shop.register().await;
+    let start = midnight("2030-01-14") + 8 * Millis::HOUR;
+    shop.run_until(start).await;
+    shop.new_product_requests(1, "X", 3);
+    let times = shop.run_until(start + Millis::DAY).await;
+    assert!((9..=13).contains(&times.len()) && times[0] < start + Millis::MINUTE, "{times:?}");
+    assert!(times.array_windows().all(|[a, b]| b - a >= 5 * Millis::MINUTE), "{times:?}");
+
+    // More overage is new too, but waits for the brake.
+    shop.sync().await;
+    let synchronized = shop.now();
+    shop.advance_to(synchronized + Millis::MINUTE);
+    shop.add("B", json!([{"tag": "X", "quantity": 4}])).unwrap();
+    shop.new_product_requests(2, "X", 2);
+    let times = shop.run_until(synchronized + 12 * Millis::HOUR).await;
+    assert!(matches!(times[..], [time] if (4..7).contains(&((time - synchronized) / Millis::MINUTE))), "{times:?}");
+    assert_eq!(shop.purchased_on_server(), 5);
+    assert!(shop.ledger.state().alerts().all(|alert| alert.key.kind != AlertKind::InsufficientLicenses));
 }
 
 #[tokio::test]

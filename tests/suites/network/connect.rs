@@ -155,6 +155,10 @@ fn connects_a_second_site_offline(site: &mut Site) -> String {
     );
     site.run(CLIENT, &format!("licraft agent register --dir plant --connection {}", text(&connected, "connection")));
     assert_eq!(site.records(SECONDARY), [1, 1, 1]);
+    let status = site.json(SECONDARY, "licraft sync status");
+    let refused = site.command(&site.lab.host(SECONDARY), "licraft sync now").output().unwrap();
+    assert!(String::from_utf8_lossy(&refused.stderr).contains("sync export-request"), "{refused:?}");
+    assert_eq!(site.json(SECONDARY, "licraft sync status"), status, "`sync now` changes nothing");
     invitation
 }
 

@@ -136,10 +136,10 @@ async fn account_page(app: &App, viewer: &Viewer, id: u64, entered: Entered) -> 
     if !may_synchronize(id, viewer, &state) {
         return Ok(shell.page());
     }
-    let shell = shell.verbs([
-        Verb::post("Synchronize now", format!("{HREF}/{id}/now")),
-        Verb::post("Download request file", format!("{HREF}/{id}/request.json")),
-    ]);
+    let is_online = !state.central_url(AccountId(id)).is_empty();
+    let shell = shell
+        .verbs(is_online.then(|| Verb::post("Synchronize now", format!("{HREF}/{id}/now"))))
+        .verbs([Verb::post("Download request file", format!("{HREF}/{id}/request.json"))]);
     Ok(shell
         .form(
             Fields::new(
