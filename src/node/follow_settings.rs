@@ -5,7 +5,7 @@ use super::certificates::{self, CERTIFICATE_RENEWAL};
 use super::ports::Ports;
 use config::Config;
 use ha::identity::NodeIdentity;
-use license::{BrowserCertificate, CurrentCertificate, Millis, Settings, State};
+use license::{BrowserCertificate, CLOCK_JUMP, CurrentCertificate, Millis, Settings, State};
 use machine::Clock;
 use pki::PkiError;
 use raft::{Pace, Replica};
@@ -53,6 +53,7 @@ pub(super) struct FollowSettings<'a> {
 impl FollowSettings<'_> {
     pub(super) async fn run(self, replica: &Replica) {
         let mut seen: Option<Seen> = None;
+        let mut issued = Millis(0);
         let mut wildcards: Option<DropGuard> = None;
         let mut changes = replica.changes(Pace::Normal);
         loop {
@@ -61,11 +62,13 @@ impl FollowSettings<'_> {
             // They are then made again.
             let now = state.time((self.clock)());
             let new = Seen::of(&state, self.identity.ca.load().chain(), now);
-            if seen.as_ref() != Some(&new) {
+            let is_time_set_back = now.plus(CLOCK_JUMP) < issued;
+            if seen.as_ref() != Some(&new) || is_time_set_back {
                 wildcards =
                     state.settings().vip.is_empty().then(|| wildcards.take().unwrap_or_else(|| self.open_wildcards()));
                 self.apply(&state);
                 seen = Some(new);
+                issued = now;
             }
             changes.next().await;
         }

@@ -342,7 +342,7 @@ fn warn_of_future_time(manifest: &BackupManifest) {
     if NewAlert::standstill(Millis(manifest.as_of_ms), machine::now()).is_some() {
         errln!(
             "Warning: the time in this backup is ahead of this machine's clock, so the time of a server with this data \
-             stands still. If the clock is right, use a backup from before the server's clock was wrong."
+             stands still. If the clock is right, synchronize after the restore, which sets the time back."
         );
     }
 }

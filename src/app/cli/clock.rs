@@ -6,12 +6,12 @@ use super::error::CliError;
 use super::output::{Row, print_one, readable_times};
 use super::terminal::Yes;
 use clap::Subcommand;
-use license::{Millis, NewAlert};
+use license::NewAlert;
 use machine::rfc3339;
 use proto::admin::{AcceptClockRequest, ClockClient};
 use proto::millis;
 use std::process::ExitCode;
-use web::view::counted;
+use web::view::clock_warning;
 
 /// Show or accept the clock of the active node. After an unconfirmed jump ahead, nothing expires until you correct or
 /// accept the clock.
@@ -29,7 +29,7 @@ enum Verb {
     /// Show the time that the cluster uses, and the time of the clock if it is not confirmed.
     #[command(after_help = "Examples:\n  licraft clock show\n  licraft clock show -o json | jq -r .stateTime")]
     Show,
-    /// Confirm that the clock of the active node is correct after a jump.
+    /// Confirm that the clock of the active node is correct, after it has jumped or has been corrected.
     #[command(after_help = "Examples:\n  licraft clock accept\n  licraft clock accept --yes")]
     Accept {
         #[command(flatten)]
@@ -48,15 +48,12 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
             print_one(context.format, &Row::of(&shown, COLUMNS));
             standstill.iter().for_each(|text| errln!("Warning: {} {}", text.message, text.action));
         }
-        Verb::Accept { .. } if !shown.in_doubt => {
-            if let Some(text) = standstill {
-                return Err(CliError::failed("the clock cannot be accepted").because(text.message).hint(text.action));
-            }
+        Verb::Accept { .. } if !shown.in_doubt && !shown.stands_still => {
             context.done("The clock of the active node is correct. There is nothing to accept.", &shown);
         }
         Verb::Accept { yes } => {
             let clock = readable_times(&rfc3339(now));
-            errln!("WARNING: {}", warning(now.0.saturating_sub(expected.0) / Millis::HOUR, &clock));
+            errln!("WARNING: {}", clock_warning(expected, now, &clock));
             yes.confirm(&format!("Is {clock} the correct time?"))?;
             let asked = AcceptClockRequest { time: shown.clock };
             let done = format!("The clock was accepted. The time is {clock}.");
@@ -64,14 +61,4 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
         }
     }
     Ok(ExitCode::SUCCESS)
-}
-
-fn warning(hours: u64, clock: &str) -> String {
-    format!(
-        "The clock of the active node shows {clock}. That is {} and {} ahead of the expected time. If this \
-         time is wrong, do not accept it: licenses and authorizations would expire too early, and you cannot undo \
-         this.",
-        counted(hours / 24, "day", "days"),
-        counted(hours % 24, "hour", "hours")
-    )
 }

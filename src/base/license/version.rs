@@ -207,6 +207,12 @@ impl State {
         self.data_version() >= 11
     }
 
+    /// Whether all nodes know which time is confirmed, and can set the state time back.
+    #[must_use]
+    pub fn has_confirmed_time(&self) -> bool {
+        self.data_version() >= 12
+    }
+
     /// Whether all nodes support secrets of [`crate::MAX_LONG_SECRET`] bytes.
     #[must_use]
     pub fn has_long_secrets(&self) -> bool {

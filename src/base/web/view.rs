@@ -128,6 +128,22 @@ pub fn counted(n: impl fmt::Display, one: &str, many: &str) -> String {
     format!("{n} {}", if n == "1" { one } else { many })
 }
 
+/// What an administrator must know before accepting a `clock`, which is `shown` like this, in place of `cluster_time`.
+pub fn clock_warning(cluster_time: Millis, clock: Millis, shown: &str) -> String {
+    let hours = clock.0.abs_diff(cluster_time.0) / Millis::HOUR;
+    let (direction, effect) = if clock > cluster_time {
+        ("ahead of the expected time", "licenses would expire too early, and old records would be deleted")
+    } else {
+        ("behind the cluster's time", "later records would get this date, and renewals would not have started")
+    };
+    format!(
+        "The clock of the active node shows {shown}. That is {} and {} {direction}. If this time is wrong, correct the \
+         clock instead of accepting it: {effect}.",
+        counted(hours / 24, "day", "days"),
+        counted(hours % 24, "hour", "hours")
+    )
+}
+
 /// `3.2 GB`: a size for people.
 pub fn size(bytes: u64) -> String {
     let units = ["B", "KB", "MB", "GB", "TB", "PB"];

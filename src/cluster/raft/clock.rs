@@ -1,4 +1,4 @@
-//! The time stamps of the leader. They never go back. They follow the wall clock only while it agrees with the clocks
+//! The time stamps of the leader. They are never before the state time. They follow the wall clock only while it agrees with the clocks
 //! of the other nodes, and while it has made no unconfirmed jump.
 
 use super::peers::{Clocks, Peers};
@@ -98,18 +98,17 @@ fn millis(time: std::time::Duration) -> u64 {
 pub(super) struct Stamper {
     watch: Arc<Watch>,
     peers: Arc<Peers>,
-    last: Mutex<Millis>,
     /// A stamp from which the time runs on although the clock is behind, and its instant.
     running_from: Mutex<Option<(Millis, Instant)>>,
 }
 
 impl Stamper {
     pub fn new(watch: Arc<Watch>, peers: Arc<Peers>) -> Self {
-        Self { watch, peers, last: Mutex::new(Millis(0)), running_from: Mutex::default() }
+        Self { watch, peers, running_from: Mutex::default() }
     }
 
-    /// The next stamp. It is never earlier than the time of `state` or any earlier stamp. After an unconfirmed jump,
-    /// the time continues without the jump, and the stamp also contains the time of the wall clock.
+    /// The next stamp. It is never earlier than the time of `state`. After an unconfirmed jump, the time continues
+    /// without the jump. If the clock is far from the stamp's time, the stamp also contains the time of the clock.
     ///
     /// # Errors
     /// When the clock disagrees with the other nodes. The error says what to do.
@@ -126,20 +125,18 @@ impl Stamper {
         let doubted = reading.jumped() && !confirmed;
         let time = if doubted { reading.even } else { reading.wall };
         let time = self.watch.settle(time, clocks.disputed());
-        let mut last = self.last.lock();
-        *last = (*last).max(state.now()).max(time);
-        if time < *last {
-            *last = self.run_through_recovery(*last, state);
-        }
-        Ok(Stamp { at: *last, wall: if doubted { reading.wall } else { *last } })
+        let at = if time < state.now() { self.run_through_recovery(state) } else { time };
+        let is_behind = time.plus(CLOCK_JUMP) < at;
+        Ok(Stamp { at, wall: if doubted || is_behind { reading.wall } else { at } })
     }
 
     /// After a clock that was ahead, the time stands still, perhaps for hours. Seats that are held back after a
     /// data loss must not wait for that, so it follows the monotonic clock until they are free.
-    fn run_through_recovery(&self, last: Millis, state: &State) -> Millis {
+    fn run_through_recovery(&self, state: &State) -> Millis {
+        let last = state.now();
         let Some(end) = state.seat_recovery_end().filter(|end| last < *end) else { return last };
         let mut from = self.running_from.lock();
-        from.take_if(|(stamp, _)| *stamp < state.meta().seats_forgotten);
+        from.take_if(|(stamp, _)| !(state.meta().seats_forgotten..=last).contains(stamp));
         let (stamp, at) = from.get_or_insert_with(|| (last, Instant::now()));
         stamp.plus(millis(at.elapsed())).clamp(last, end)
     }
@@ -150,7 +147,10 @@ impl Stamper {
         let doubted = state.meta().clock_ahead > 0;
         let Ok(stamp) = self.stamp(state) else { return false };
         let has_recovered = state.now() < stamp.at && state.seat_recovery_end() == Some(stamp.at);
-        has_recovered || (stamp.wall.0 > stamp.at.0.saturating_add(CLOCK_JUMP)) != doubted
+        let is_behind = state.has_confirmed_time() && stamp.wall.plus(CLOCK_JUMP) < stamp.at;
+        has_recovered
+            || (stamp.wall.0 > stamp.at.0.saturating_add(CLOCK_JUMP)) != doubted
+            || is_behind != (state.meta().clock_behind > 0)
     }
 }
 

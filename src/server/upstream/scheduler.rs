@@ -44,6 +44,8 @@ struct Wait {
 enum Work {
     Register,
     Synchronize,
+    /// Synchronize, because the cluster's time is ahead of the clock, and central can tell which is right.
+    CheckTime,
 }
 
 impl SyncService {
@@ -74,7 +76,13 @@ impl SyncService {
     /// is safe, because every step can be repeated.
     async fn work(&mut self) {
         let mut renewed: Option<Instant> = None;
+        let mut was_behind = false;
         loop {
+            // Central may have been out of reach only because of the clock, which has just been set.
+            let is_behind = self.upstream.ledger().state().meta().clock_behind > 0;
+            if std::mem::replace(&mut was_behind, is_behind) != is_behind {
+                self.waiting.clear();
+            }
             if renewed.is_none_or(|at| at.elapsed() >= RENEW_EVERY) {
                 renewed = Some(Instant::now());
                 if let Err(error) = self.upstream.renew_certificates(ACTOR).await {
@@ -107,6 +115,7 @@ impl SyncService {
             let work = match account.status {
                 _ if state.central_url(account.id).is_empty() => return None,
                 AccountStatus::Approved => Work::Register,
+                _ if state.meta().clock_behind > 0 && schedule::next(&state, account).is_some() => Work::CheckTime,
                 _ if schedule::is_due(&state, account, wall) => Work::Synchronize,
                 _ => return None,
             };
@@ -116,14 +125,18 @@ impl SyncService {
     }
 
     fn note(&mut self, account: AccountId, work: Work, result: Result<(), UpstreamError>) {
-        let Err(error) = result else {
+        let is_clock_behind = self.upstream.ledger().state().meta().clock_behind > 0;
+        if result.is_ok() && !is_clock_behind {
             self.waiting.remove(&account);
             return;
-        };
+        }
         let last = self.waiting.get(&account).map_or(FIRST_PAUSE / 2, |w| w.pause);
         // After a refusal, wait for the longest time.
-        let pause = if error.may_pass() { (last * 2).min(LAST_PAUSE) } else { LAST_PAUSE };
-        tracing::warn!(account = account.0, ?work, %error, retry_s = pause.as_secs(), "central refused or was not reached");
+        let is_refused = result.as_ref().is_err_and(|error| !error.may_pass());
+        let pause = if is_refused { LAST_PAUSE } else { (last * 2).min(LAST_PAUSE) };
+        if let Err(error) = result {
+            tracing::warn!(account = account.0, ?work, %error, retry_s = pause.as_secs(), "central refused or was not reached");
+        }
         self.waiting.insert(account, Wait { until: Instant::now() + pause, pause });
     }
 }
@@ -132,5 +145,6 @@ async fn carry_out(upstream: &Upstream, account: AccountId, work: Work) -> Resul
     match work {
         Work::Register => upstream.register(account, ACTOR).await,
         Work::Synchronize => upstream.synchronize_if_due(account, ACTOR).await,
+        Work::CheckTime => upstream.synchronize(account, ACTOR).await.map(drop),
     }
 }

@@ -143,9 +143,14 @@ impl Apply<'_> {
         }
         let certificate = certificate.map(|c| BrowserCertificate { imported: self.now, ..c.clone() });
         *self.state.browser_certificate.edit(self.changes) = certificate.map(Arc::new);
+        self.review_browser_certificate();
+        Ok(Outcome::Done)
+    }
+
+    /// The certificate for browsers, or the time, has changed.
+    pub fn review_browser_certificate(&mut self) {
         self.drop_alert(&about_browser());
         self.mark_browser_expiring();
-        Ok(Outcome::Done)
     }
 
     /// Raises an alert when it expires soon, because only an administrator can import a new one.

@@ -318,7 +318,7 @@ pub enum Command {
     },
     /// Applies everything that is due by now, when there is no other command.
     PassTime,
-    /// The leader's wall clock is right, although it is in doubt. `time` is about the time at which this was confirmed.
+    /// The leader's wall clock is right, although it is far from the state time. `time` is about the time at which this was confirmed.
     AcceptClock {
         time: Millis,
     },
@@ -699,6 +699,12 @@ pub enum Command {
     WithOptions {
         options: Box<CommandOptions>,
         command: Box<Command>,
+    },
+    /// Central has signed `time` in its response to a request from the state time `requested`. This confirms the state
+    /// time up to `time`. If the state time is ahead of a wall clock that agrees with central, it is set back.
+    ConfirmTime {
+        time: Millis,
+        requested: Millis,
     },
     #[cfg(feature = "next")]
     NoteUser {

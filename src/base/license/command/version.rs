@@ -20,6 +20,7 @@ impl Command {
         match self {
             #[cfg(feature = "next")]
             Self::NoteUser { .. } => 13,
+            Self::ConfirmTime { .. } => 12,
             Self::NoteUsedHosts { .. } | Self::NoteInterruption { .. } | Self::KeepAttestation { .. } => 11,
             Self::WithOptions { options, command } => {
                 options.first_request.iter().chain([command]).map(|command| command.data_version()).fold(11, u64::max)

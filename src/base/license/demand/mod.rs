@@ -22,6 +22,7 @@ pub use limits::{MAX_DENIALS_PER_POOL, MAX_NEEDS, PARALLEL_STARTS};
 pub use needs::NeedInputs;
 pub use pressure::Pressure;
 pub use reach::{HistoryStart, RecordedTerm};
+pub(crate) use records::Sequel;
 pub use records::{
     DemandBlock, DemandEntry, DemandKind, DemandTotals, DenialOutcome, DenialReason, DenialRecord, Requester,
     UnmetDemand,

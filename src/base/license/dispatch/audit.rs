@@ -272,6 +272,7 @@ impl State {
             Command::Resume { .. }
             | Command::NoteGap { .. }
             | Command::PassTime
+            | Command::ConfirmTime { .. }
             | Command::NoteDelivery { .. }
             | Command::EndLeases { .. }
             | Command::Report(_)

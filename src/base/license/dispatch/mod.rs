@@ -9,6 +9,7 @@ use crate::basics::{FORGET_PER_APPLY, MARKS_PER_APPLY, Millis, Reason, Refusal, 
 use crate::command::{Command, CommandOptions, Request, RequestId, RequestRecord, Stamp};
 use crate::frozen::sentences;
 use crate::history::check_access;
+use crate::server::CLOCK_JUMP;
 use crate::state::{Apply, Changes, Done, Outcome, RecordKey, State, TIME, UPKEEP};
 
 impl State {
@@ -19,7 +20,7 @@ impl State {
     /// A request whose id is still stored has its first outcome again; see [`State::answered`].
     pub fn apply(&mut self, stamp: Stamp, request: &Request, changes: &mut Changes) -> Outcome {
         let before = self.meta.now;
-        let now = before.max(stamp.at);
+        let now = self.time_of(stamp);
         let mut apply = Apply { before, ..Apply::new(self, changes, TIME, now) };
         apply.take_time(stamp);
         apply.actor = &request.actor;
@@ -33,9 +34,10 @@ impl State {
                 | Command::NoteReclaim { .. }
                 | Command::NoteAdvice { .. }
                 | Command::NoteNeeds { .. }
+                | Command::ConfirmTime { .. }
         );
         if request.actor != UPKEEP && !changes_nothing && !matches!(outcome, Outcome::Refused(_)) {
-            apply.state.meta.changed = now;
+            apply.state.meta.changed = now.min(apply.now);
         }
         apply.actor = TIME;
         // After the command, so that a product that connects just in time is not marked or released.
@@ -62,6 +64,13 @@ impl State {
         apply.settle_pools();
         apply.date_shortages();
         outcome
+    }
+
+    /// The state time for a command with this stamp.
+    fn time_of(&self, stamp: Stamp) -> Millis {
+        // The command was on its way while the time was set back, so its stamp still has the wrong time.
+        let is_outdated = self.has_confirmed_time() && stamp.at > stamp.wall.max(self.meta.now).plus(CLOCK_JUMP);
+        self.meta.now.max(if is_outdated { stamp.wall } else { stamp.at })
     }
 
     /// Records the batch (term, node, number) of the next commands. Returns false and changes nothing if it does not
@@ -255,6 +264,7 @@ impl<'a> Apply<'a> {
             Command::CreateApiClient { .. } => self.create_api_client(command),
             Command::RevokeApiClient { id } => self.revoke_api_client(id),
             Command::AcceptClock { time } => self.accept_clock(*time),
+            Command::ConfirmTime { time, requested } => self.confirm_time(*time, *requested),
             Command::EnrolTotp { name, seed } => self.enrol_totp(name, seed),
             Command::UseTotp { name, id, step } => self.use_totp(name, *id, *step),
             Command::ResetTotp { name } => self.reset_totp(name),
@@ -297,7 +307,9 @@ impl<'a> Apply<'a> {
         self.state.index.requests.insert((self.now, id.key));
         for _ in 0..FORGET_PER_APPLY {
             let Some(&(at, oldest)) = self.state.index.requests.get_min() else { break };
-            if self.state.requests.len() <= MAX_REQUESTS && at.plus(REQUEST_MEMORY) > self.now {
+            if self.state.requests.len() <= MAX_REQUESTS
+                && at.plus(REQUEST_MEMORY + self.state.meta.unconfirmed) > self.now
+            {
                 break;
             }
             self.state.index.requests.remove(&(at, oldest));

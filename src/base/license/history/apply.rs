@@ -198,7 +198,7 @@ impl Apply<'_> {
         if self.before.0 / 1_000 == self.now.0 / 1_000 || !self.state.has_orders() || self.state.meta.spares() {
             return;
         }
-        let first_day = (self.state.meta.expiry.0 / Millis::DAY).saturating_sub(HISTORY_DAYS);
+        let first_day = (self.state.meta.confirmed().0 / Millis::DAY).saturating_sub(HISTORY_DAYS);
         let is_old = |at: Millis| at.0 / Millis::DAY < first_day;
         for _ in 0..HISTORY_PER_APPLY {
             let mut found = self.forget_seat_use();

@@ -351,18 +351,14 @@ impl AlertValues {
                 ),
                 "Set both clocks with NTP, because either one may be wrong.",
             ),
-            Self::TimeStandsStill { is_long: false, .. } => text(
-                "The cluster's time stands still, because it is some hours ahead of the clock and never moves backward. \
-                 Until the clock catches up, leases do not expire.",
-                "If the clock is behind, correct it. If it was ahead, wait: this ends within a day.",
-            ),
             Self::TimeStandsStill { cluster_time, .. } => text(
                 format!(
-                    "The cluster's time stands still on {}, because it is ahead of the clock and never moves backward. \
-                     Until the clock catches up, licenses count as on that day, and products may be denied.",
+                    "The cluster's time stands still on {}, because it is ahead of the clock. Licenses count as on that \
+                     day, and products may be denied.",
                     cluster_time.day()
                 ),
-                format!("If the clock is behind, correct it. If it was ahead, {}.", Self::SET_UP_AGAIN),
+                "If the clock is behind, correct it. If it was ahead, the next synchronization sets the time back. \
+                 Without a connection to central, run `licraft clock accept`.",
             ),
             Self::NodeOffline { node, has_one_copy, diagnosis, step } => text(
                 format!(
@@ -457,11 +453,6 @@ impl AlertValues {
             ),
         }
     }
-
-    /// The only way to move the cluster's time backward.
-    pub const SET_UP_AGAIN: &str = "set the server up again: stop the service, empty its data directory (/var/lib/licraft), \
-                                    start it, and restore a backup from before the wrong time, or run `licraft init` \
-                                    on a server that is not in use yet";
 
     /// What happens to an old connection string at the next key rotation.
     pub const OUTDATED_STRING_EFFECT: &str =

@@ -274,6 +274,9 @@ impl EventValues {
             Self::ClockJumped { hours } => clock_jump(*hours),
             Self::ClockSettled { is_accepted: true } => "The clock of the active node was confirmed.".to_owned(),
             Self::ClockSettled { is_accepted: false } => "The clock of the active node is correct again.".to_owned(),
+            Self::TimeSetBack { wrong_time } => {
+                format!("The cluster's time was set back from {}, because a clock had been ahead.", wrong_time.day())
+            }
 
             Self::NodeActivated { node, cause } => format!("{node} is active: {}", sentence(cause)),
             Self::NodeJoined { node, node_id } => format!("{node} joined the cluster as node {node_id}."),

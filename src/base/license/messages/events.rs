@@ -163,6 +163,7 @@ values! {
         #[kind = "virtual-address"] VirtualIpRestored { node: Text, virtual_ip: Text },
         #[kind = "virtual-address"] VirtualIpRemoved { node: Text, virtual_ip: Text },
         #[kind = "virtual-address"] VirtualIpConflict { node: Text, virtual_ip: Text, hardware_address: Text },
+        #[kind = "clock-settled"] TimeSetBack { wrong_time: Millis },
     }
 }
 

@@ -146,6 +146,20 @@ impl UsageHistory {
     pub fn add(&mut self, day: UsageDay) {
         let mut days: Vec<UsageDay> = self.days().collect();
         day.append_to(&mut days);
+        self.store(days);
+    }
+
+    /// Removes the days after `today`. If the pool was removed on one of them, it counts as removed today.
+    pub(crate) fn end_on(&mut self, today: u64, is_removed: bool) {
+        let mut days: Vec<UsageDay> = self.days().collect();
+        let later = days.split_off(days.partition_point(|day| day.day <= today));
+        if is_removed && let Some(last) = later.last() {
+            last.quiet(today).append_to(&mut days);
+        }
+        self.store(days);
+    }
+
+    fn store(&mut self, mut days: Vec<UsageDay>) {
         let too_many = days.len().saturating_sub(MAX_USAGE_DAYS);
         let (mut packed, mut before) = (Vec::new(), UsageDay::default());
         for day in days.drain(too_many..) {

@@ -39,7 +39,8 @@ impl State {
     pub(crate) fn names_kept_since(&self) -> Option<Millis> {
         let days = self.settings().name_retention_days()?;
         // Erasing cannot be undone, and a node can start with a wrong clock.
-        let certain = if self.meta.spares() { self.meta.left_at.min(self.meta.expiry) } else { self.meta.expiry };
+        let confirmed = self.meta.confirmed();
+        let certain = if self.meta.spares() { self.meta.left_at.min(confirmed) } else { confirmed };
         Some(Millis((certain.0 / Millis::DAY).saturating_sub(days) * Millis::DAY))
     }
 }

@@ -1,6 +1,9 @@
 //! The server as a whole: its identity, settings, members and time. Licenses expire by the clock, so a wrong clock or
 //! an outage could take them from products. [`Meta::expiry`] therefore stands still while the clock is in doubt, and
 //! nothing expires for a day after an outage. A restored server skips all numbers that the original may have used.
+//!
+//! A node that starts cannot tell a long outage from a clock that is ahead. It uses its clock, but the skipped time
+//! stays [`Meta::unconfirmed`]: nothing is deleted on it, and the state time can be set back by as much.
 
 mod addresses;
 mod apply;

@@ -1,6 +1,6 @@
 //! The counters of the server, and the members of its cluster.
 
-use super::RESUME_GRACE;
+use super::{CLOCK_JUMP, RESUME_GRACE};
 use crate::basics::{Digest32, InstanceId, Millis};
 use serde::{Deserialize, Serialize};
 
@@ -59,6 +59,10 @@ pub struct Meta {
     pub events_lost: Option<Millis>,
     /// When data version 4 began. Older answers did not follow the terms.
     pub orders_since: Millis,
+    /// The time that was skipped at starts, and that neither central nor an administrator has confirmed.
+    pub unconfirmed: u64,
+    /// How far the leader's wall clock is behind the state time, if by more than [`crate::CLOCK_JUMP`]. Otherwise 0.
+    pub clock_behind: u64,
 }
 
 /// How far instances were marked as failed to connect or to renew, in the order of their days.
@@ -129,6 +133,28 @@ impl Meta {
         if since >= self.resumed_at.plus(RESUME_GRACE) {
             self.left_at = since;
         }
+    }
+
+    /// Notes that the state time is about to skip to `time`, on the word of a wall clock alone.
+    pub(crate) const fn skip_to(&mut self, time: Millis) {
+        if time.0 > self.now.plus(CLOCK_JUMP).0 {
+            self.unconfirmed += time.0 - self.now.0;
+        }
+    }
+
+    /// The time that has certainly come. Whatever cannot be undone, such as a deletion, waits for it.
+    #[must_use]
+    pub const fn confirmed(&self) -> Millis {
+        Millis(self.expiry.0.saturating_sub(self.unconfirmed))
+    }
+
+    /// The time of the leader's wall clock at the last command, if it is far from the state time.
+    #[must_use]
+    pub const fn deviating_clock(&self) -> Option<Millis> {
+        if self.clock_ahead == 0 && self.clock_behind == 0 {
+            return None;
+        }
+        Some(Millis(self.now.plus(self.clock_ahead).0 - self.clock_behind))
     }
 
     /// Whether nothing expires now: the clock is in doubt, or service has resumed within a day or will resume now.

@@ -62,6 +62,29 @@ impl<S: Schema> Table<S> {
         Arc::make_mut(self.0.entry(key).or_insert_with(|| Arc::new(new())))
     }
 
+    /// Lets `change` see every row, and stores those that it has changed. It may change a key, but not the order.
+    pub fn revise(&mut self, changes: &mut Changes, mut change: impl FnMut(&mut S::Row))
+    where
+        S::Row: PartialEq,
+    {
+        for (key, old) in self.0.clone() {
+            let mut new = S::Row::clone(&old);
+            change(&mut new);
+            if new != *old {
+                self.remove(&key, changes);
+                self.put(new, changes);
+            }
+        }
+    }
+
+    pub fn retain(&mut self, changes: &mut Changes, keeps: impl Fn(&S::Row) -> bool) {
+        for (key, row) in self.0.clone() {
+            if !keeps(&row) {
+                self.remove(&key, changes);
+            }
+        }
+    }
+
     /// Adds a row that is on disk already.
     pub(super) fn load(&mut self, row: S::Row) {
         self.0.insert(S::key(&row), Arc::new(row));

@@ -105,8 +105,7 @@ pub async fn finish_when_due(replica: &Replica) {
     let ledger = replica.ledger();
     let mut changes = replica.changes(Pace::Slow);
     while ledger.state().data_version() < DATA_VERSION {
-        // This time stands still while the clock is in doubt.
-        let now = ledger.state().meta().expiry;
+        let now = ledger.state().meta().confirmed();
         if replica.serves()
             && let Some(due) = unfinished(replica).filter(|upgrade| upgrade.finishes.is_some_and(|at| at <= now))
             && let Err(error) =

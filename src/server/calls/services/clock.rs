@@ -2,7 +2,7 @@
 
 use crate::service::{Call, Service};
 use license::{Action, Command, Millis, NewAlert, State};
-use net::AdminError;
+use net::{AdminError, Kind};
 use proto::admin::*;
 use proto::{millis, time};
 use tonic::Request;
@@ -18,6 +18,11 @@ impl proto::calls::Clock for Service {
     async fn accept(&self, request: Request<AcceptClockRequest>) -> Result<ClockReading, AdminError> {
         let (call, asked) = Call::split(request)?;
         let time = asked.time.as_ref().and_then(millis).unwrap_or_default();
+        let state = self.state();
+        if !state.has_confirmed_time() && NewAlert::standstill(state.now(), self.now()).is_some() {
+            return Err(AdminError::new(Kind::State, "the cluster's time cannot be set back during an upgrade")
+                .run("ha upgrade --finish"));
+        }
         self.change_server(&call, Action::ManageCluster, |_| Ok(Command::AcceptClock { time })).await?;
         Ok(reading(&self.state(), self.now()))
     }

@@ -28,12 +28,6 @@ pub fn routes() -> Router<Arc<App>> {
         .route("/settings/clock", get(confirm_clock).merge(post(accept_clock)))
 }
 
-/// The time of the clock at the last change, if it is not confirmed.
-fn doubted(state: &Records) -> Option<Millis> {
-    let ahead = state.meta().clock_ahead;
-    (ahead > 0).then(|| state.now().plus(ahead))
-}
-
 fn page_of(app: &App, viewer: &Viewer, entered: Entered) -> Response {
     let state = app.state();
     let changes = state
@@ -44,11 +38,13 @@ fn page_of(app: &App, viewer: &Viewer, entered: Entered) -> Response {
     let mut shell = frame(&state, viewer, HREF, "Settings")
         .entered(entered)
         .lead(Cell::from("The cluster time is").and(Time(viewer.now)));
-    if let Some(clock) = doubted(&state) {
-        let says = format!(
-            "The clock of the active node shows {}. This time is not confirmed. Until it is, no license or certificate expires.",
-            web::view::minute(clock)
-        );
+    if let Some(clock) = state.meta().deviating_clock() {
+        let effect = if clock > state.now() {
+            "This time is not confirmed. Until it is, no license or certificate expires."
+        } else {
+            "The cluster time is ahead of it, and stands still."
+        };
+        let says = format!("The clock of the active node shows {}. {effect}", web::view::minute(clock));
         shell = shell
             .part(Some(Cell::from(says).class("warning line")))
             .verbs([Verb::link("Accept the clock", "/settings/clock")]);
@@ -115,21 +111,13 @@ async fn set(State(app): State<Arc<App>>, Posted { viewer, mut form }: Posted) -
 async fn confirm_clock(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Answer {
     let state = app.state();
     viewer.require(Action::ManageCluster, Place::Server, &state)?;
-    let clock = doubted(&state).ok_or_else(|| {
+    let clock = state.meta().deviating_clock().ok_or_else(|| {
         AdminError::new(Kind::State, "the clock of the active node is correct").hint("you do not have to do anything")
     })?;
-    let hours = state.meta().clock_ahead / Millis::HOUR;
-    let ahead = format!(
-        "The clock of the active node shows {}. That is {} and {} ahead of the expected time.",
-        web::view::minute(clock),
-        web::view::counted(hours / 24, "day", "days"),
-        web::view::counted(hours % 24, "hour", "hours")
-    );
-    let wrong = "If this time is wrong, do not accept it: licenses and authorizations would expire too early, and you \
-                 cannot undo this. Set the clock instead.";
+    let warning = web::view::clock_warning(state.now(), clock, &web::view::minute(clock));
     let shell = frame(&state, &viewer, HREF, "Accept the clock");
     let fields = vec![("time", clock.0.to_string())];
-    Confirm { fields, ..Confirm::new(shell, "Accept the clock", &[&ahead, wrong], HREF) }.page()
+    Confirm { fields, ..Confirm::new(shell, "Accept the clock", &[&warning], HREF) }.page()
 }
 
 async fn accept_clock(State(app): State<Arc<App>>, Posted { viewer, form }: Posted) -> Answer {

@@ -4,7 +4,7 @@ use super::{Result, Upstream, UpstreamError, status};
 use crate::later_changes::{self, LaterChange};
 use crate::vendor_root::VendorRoot;
 use documents::{
-    Attestation, Body, Der, Digest, DocumentError, LicenseTerms, Owner, RegistrationResponse, Response, SyncResponse,
+    Attestation, Der, Digest, DocumentError, LicenseTerms, Owner, RegistrationResponse, Response, SyncResponse,
     Unverified, Verified,
 };
 use license::{
@@ -19,6 +19,9 @@ pub(super) const CENTRAL: &str = "central";
 /// A verified response of central.
 struct Checked {
     command: Command,
+    /// Central's time, and the state time of the request.
+    time: Millis,
+    requested: Millis,
     proofs: Proofs,
     term_ends: TermEnds,
     owner: Option<Owner>,
@@ -65,7 +68,6 @@ impl Upstream {
         if !dry_run {
             self.keep_root(actor).await?;
             self.apply(id, checked, actor).await?;
-            self.confirm_clock(response).await;
         }
         Ok((id, changes))
     }
@@ -104,14 +106,14 @@ impl Upstream {
     }
 
     pub(super) async fn take(&self, id: AccountId, response: &[u8], actor: &str) -> Result<()> {
-        self.apply(id, self.check_response(id, response)?, actor).await?;
-        self.confirm_clock(response).await;
-        Ok(())
+        self.apply(id, self.check_response(id, response)?, actor).await
     }
 
     async fn apply(&self, id: AccountId, checked: Checked, actor: &str) -> Result<()> {
+        self.confirm_time(checked.time, checked.requested).await?;
         let command = self.with_options(checked.command, checked.proofs, checked.term_ends, checked.lost_after);
         self.commit(actor, command).await?;
+        self.confirm_clock(checked.time).await;
         let Some(Owner { smart_account, virtual_account, offline_days, .. }) = checked.owner else { return Ok(()) };
         let state = self.ledger.state();
         let is_renamed = state
@@ -141,21 +143,22 @@ impl Upstream {
         Some(Command::KeepAttestation { account, external_id: attestation.external_id.unwrap_or_default(), document })
     }
 
-    /// Uses the time in a verified response: if a clock that is in doubt agrees with central's time, it is right.
-    async fn confirm_clock(&self, response: &[u8]) {
+    /// This comes before the terms of a response, so that they are not placed at a wrong time.
+    async fn confirm_time(&self, time: Millis, requested: Millis) -> Result<()> {
+        let state = self.ledger.state();
+        if state.meta().unconfirmed > 0 || state.meta().clock_behind > 0 {
+            self.commit(CENTRAL, Command::ConfirmTime { time, requested }).await?;
+        }
+        Ok(())
+    }
+
+    /// If a clock that is in doubt agrees with central's time, it is right.
+    async fn confirm_clock(&self, time: Millis) {
         if self.ledger.state().meta().clock_ahead == 0 {
             return;
         }
-        let Ok(time) =
-            Unverified::parse(response).and_then(|document| match document.typ() == RegistrationResponse::TYP {
-                true => document.claims::<RegistrationResponse>().map(|body| body.time),
-                false => document.claims::<SyncResponse>().map(|body| body.time),
-            })
-        else {
-            return;
-        };
         // The state refuses a time that differs from the clock, because an old response may be sent again.
-        if let Err(error) = self.commit(CENTRAL, Command::AcceptClock { time: Millis(time) }).await {
+        if let Err(error) = self.commit(CENTRAL, Command::AcceptClock { time }).await {
             tracing::info!(%error, "central's time does not confirm the clock");
         }
     }
@@ -180,7 +183,9 @@ impl Upstream {
         let signed = self.check_certificate(account.server.as_ref(), body.certificate, body.delegate)?;
         let command = Command::ActivateAccount { account: id, ca_chain, signer_cert, entitlements, response, signed };
         let RegistrationResponse { proofs, term_ends, owner, attestation, .. } = body;
-        Ok(Checked { command, proofs, term_ends, owner, lost_after: None, attestation })
+        let time = Millis(body.time);
+        let requested = account.requested_at;
+        Ok(Checked { command, time, requested, proofs, term_ends, owner, lost_after: None, attestation })
     }
 
     fn check_sync(&self, id: AccountId, response: &[u8]) -> Result<Checked> {
@@ -199,7 +204,8 @@ impl Upstream {
         let receipts = body.receipts;
         let command = Command::CompleteSync { account: id, seq, entitlements, response, signed, certified, receipts };
         let SyncResponse { proofs, term_ends, owner, lost_after, attestation, .. } = body;
-        Ok(Checked { command, proofs, term_ends, owner, lost_after, attestation })
+        let time = Millis(body.time);
+        Ok(Checked { command, time, requested: outstanding.begun, proofs, term_ends, owner, lost_after, attestation })
     }
 
     /// Until an upgrade is finished, a response counts without the parts that an older node does not know.

@@ -40,7 +40,7 @@ impl Apply<'_> {
             let last_change = summary.changed.replace(time).unwrap_or(0);
             summary.full += if was_full { time.saturating_sub(last_change) } else { 0 };
         }
-        // The state time never runs back, so this removes no hour.
+        // This removes only hours from which the state time was set back.
         summary.peaks.resize(hour + 1, earlier);
         summary.peaks[hour] = summary.peaks[hour].max(present);
         summary.closing = present;

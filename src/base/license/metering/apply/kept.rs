@@ -64,9 +64,10 @@ impl Apply<'_> {
     pub(super) fn trim_kept_usage(&mut self, account: AccountId) {
         let mut count: usize = self.state.kept_usage(account).map(|kept| kept.records.len()).sum();
         let mut forgotten = Vec::new();
+        let life = KEPT_DAYS * Millis::DAY + self.state.meta.unconfirmed;
         // Lost records stay, because nobody else has them. They were within the limit when they were lost.
         for kept in self.state.kept_usage(account).filter(|kept| kept.stage == Stage::Acknowledged) {
-            if count > MAX_KEPT_RECORDS || kept.acknowledged.plus(KEPT_DAYS * Millis::DAY) < self.now {
+            if count > MAX_KEPT_RECORDS || kept.acknowledged.plus(life) < self.now {
                 count -= kept.records.len();
                 forgotten.push(kept.number);
             }

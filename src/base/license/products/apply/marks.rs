@@ -19,13 +19,12 @@ impl Apply<'_> {
         if self.state.meta.spares() {
             return;
         }
-        let today = self.state.meta.expiry.0 / Millis::DAY;
+        let target = Marks::of_day(self.state.meta.expiry.0 / Millis::DAY);
         let (marks, index) = (self.state.meta.marks, &self.state.index);
-        let certificates = today + ID_CERTIFICATE_EXPIRING / Millis::DAY;
-        let (silent, mut found) = advance(&index.lapses, marks.silent, today + SILENT_BEFORE);
-        let (lapsed, more) = advance(&index.lapses, marks.lapsed, today + LAPSED_BEFORE);
+        let (silent, mut found) = advance(&index.lapses, marks.silent, target.silent);
+        let (lapsed, more) = advance(&index.lapses, marks.lapsed, target.lapsed);
         found.extend(more);
-        let (certificates, more) = advance(&index.certificate_ends, marks.certificates, certificates);
+        let (certificates, more) = advance(&index.certificate_ends, marks.certificates, target.certificates);
         found.extend(more);
         self.state.meta.marks = Marks { silent, lapsed, certificates };
         let mut before = BTreeMap::new();
@@ -87,9 +86,30 @@ impl Apply<'_> {
     }
 }
 
-/// Moves the mark towards the end of `day`, by a limited number of instances. Returns the new mark and these instances.
-fn advance(days: &OrdSet<Mark>, mark: Mark, day: u64) -> (Mark, Vec<InstanceId>) {
-    let target = (day, InstanceId(u64::MAX));
+impl Marks {
+    /// The marks once all instances that have failed by this day are marked.
+    const fn of_day(day: u64) -> Self {
+        let last = InstanceId(u64::MAX);
+        Self {
+            silent: (day + SILENT_BEFORE, last),
+            lapsed: (day + LAPSED_BEFORE, last),
+            certificates: (day + ID_CERTIFICATE_EXPIRING / Millis::DAY, last),
+        }
+    }
+
+    /// Without the instances that fail after this day.
+    pub(crate) fn until(self, day: u64) -> Self {
+        let limit = Self::of_day(day);
+        Self {
+            silent: self.silent.min(limit.silent),
+            lapsed: self.lapsed.min(limit.lapsed),
+            certificates: self.certificates.min(limit.certificates),
+        }
+    }
+}
+
+/// Moves the mark towards `target`, by a limited number of instances. Returns the new mark and these instances.
+fn advance(days: &OrdSet<Mark>, mark: Mark, target: Mark) -> (Mark, Vec<InstanceId>) {
     if mark >= target {
         return (mark, Vec::new());
     }

@@ -94,7 +94,7 @@ impl Apply<'_> {
         }
         for _ in 0..LAPSES_PER_APPLY {
             let Some(&(day, id)) = self.state.index.lapses.get_min() else { break };
-            if day > self.state.meta.expiry.0 / Millis::DAY {
+            if day > self.state.meta.confirmed().0 / Millis::DAY {
                 break;
             }
             let Ok(account) = self.known_instance(id) else { break };

@@ -10,7 +10,7 @@ use crate::state::{Apply, Done, Outcome};
 impl Apply<'_> {
     /// Records that a certificate was revoked. If there are too many, those that end first are removed.
     pub fn revoke(&mut self, account: AccountId, certificate: &IdCertificate, reason: RevocationReason) {
-        if self.now >= certificate.not_after {
+        if self.now >= certificate.not_after.plus(self.state.meta.unconfirmed) {
             return;
         }
         let day = certificate.not_after.0 / Millis::DAY;
@@ -48,7 +48,7 @@ impl Apply<'_> {
     pub fn forget_revoked(&mut self) {
         for _ in 0..REVOKED_BLOCKS_PER_APPLY {
             let Some(&((day, _), _)) = self.state.revoked.get_min() else { break };
-            if !self.state.revocation_list.over(day) {
+            if !self.state.revocation_list.over(day + self.state.meta.unconfirmed.div_ceil(Millis::DAY)) {
                 break;
             }
             self.state.revoked.remove_first(self.changes);

@@ -140,8 +140,10 @@ impl Apply<'_> {
 
     /// Frees borrowed licenses after their date, a few at a time.
     pub fn end_borrowing(&mut self) {
-        let expiry = self.state.meta.expiry;
-        let over = |until: Millis| until.plus(BORROW_MARGIN) <= expiry;
+        // Others may need these seats, so an unconfirmed time counts after a day.
+        let meta = &self.state.meta;
+        let now = if meta.spares() { meta.confirmed() } else { meta.expiry };
+        let over = |until: Millis| until.plus(BORROW_MARGIN) <= now;
         for _ in 0..MARKS_PER_APPLY {
             if let Some(&(_, id)) = self.state.index.borrowers.get_min().filter(|(until, _)| over(*until)) {
                 let freed = self.drop_seats(id, HoldEnding::Expired, |seat| seat.until.is_some_and(over));

@@ -80,11 +80,12 @@ impl Apply<'_> {
 
     /// Frees what silent products have stopped using by themselves, a few at a time.
     pub fn end_claims(&mut self) {
+        let now = self.state.meta.confirmed();
         for _ in 0..MARKS_PER_APPLY {
             let first = self.state.index.claim_ends.get_min();
-            let over = first.filter(|(until, _)| *until <= self.state.meta.expiry);
+            let over = first.filter(|(until, _)| *until <= now);
             let Some(mut instance) = over.and_then(|(_, id)| self.state.instance(*id)).cloned() else { break };
-            let (told, now) = (instance.claims.clone(), self.state.meta.expiry);
+            let told = instance.claims.clone();
             for claim in told.iter().filter(|claim| claim.until.is_some_and(|until| until <= now)) {
                 let (id, count) = (claim.license, instance.count(claim.license));
                 let Some(license) = self.state.license(id) else { continue };

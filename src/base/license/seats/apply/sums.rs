@@ -79,7 +79,7 @@ impl Apply<'_> {
 
     /// Removes the oldest sum if it is too old, or there are too many. Returns whether it did.
     pub fn forget_seat_use(&mut self) -> bool {
-        let first_day = (self.state.meta.expiry.0 / Millis::DAY).saturating_sub(MAX_USAGE_DAYS as u64);
+        let first_day = (self.state.meta.confirmed().0 / Millis::DAY).saturating_sub(MAX_USAGE_DAYS as u64);
         let limit = if self.state.has_seat_history() { MAX_SEAT_SUMS } else { version_9::MAX_SEAT_SUMS };
         let sums = &mut self.state.seat_use;
         let is_due = sums.get_min().is_some_and(|(_, sum)| sum.day < first_day || sums.len() > limit);

@@ -14,6 +14,9 @@ impl Apply<'_> {
     pub fn take_time(&mut self, stamp: Stamp) {
         let ahead = stamp.wall.0.saturating_sub(self.now.0);
         let doubted = self.state.meta.clock_ahead > 0;
+        if self.state.has_confirmed_time() {
+            self.note_unconfirmed(stamp);
+        }
         let meta = &mut self.state.meta;
         meta.now = self.now;
         meta.clock_ahead = if ahead > CLOCK_JUMP { ahead } else { 0 };
@@ -30,6 +33,16 @@ impl Apply<'_> {
         self.pass_time();
     }
 
+    /// No monotonic clock vouches for the time before a start, or for a clock that was behind and has been set.
+    fn note_unconfirmed(&mut self, stamp: Stamp) {
+        let meta = &mut self.state.meta;
+        if meta.resuming || meta.clock_behind > 0 {
+            meta.skip_to(self.now);
+        }
+        let behind = self.now.0.saturating_sub(stamp.wall.0);
+        meta.clock_behind = if behind > CLOCK_JUMP { behind } else { 0 };
+    }
+
     /// Applies everything that is due, a few records at a time.
     fn pass_time(&mut self) {
         self.cross_term_boundaries();
@@ -40,11 +53,9 @@ impl Apply<'_> {
 
     /// Sets the state time to the time of the wall clock.
     pub fn accept_clock(&mut self, time: Millis) -> Done {
-        let ahead = self.state.meta.clock_ahead;
-        if ahead == 0 {
+        let Some(wall) = self.state.meta.deviating_clock() else {
             return Err(refuse(Reason::State, "The clock of the active node is correct. There is nothing to accept."));
-        }
-        let wall = self.now.plus(ahead);
+        };
         if wall.0.abs_diff(time.0) > CLOCK_JUMP {
             let hours = wall.0.abs_diff(time.0) / Millis::HOUR;
             let message = format!(
@@ -53,12 +64,48 @@ impl Apply<'_> {
             );
             return Err(refuse(Reason::Invalid, message));
         }
+        if wall < self.now {
+            return self.accept_earlier_clock(wall);
+        }
         self.now = wall;
         let meta = &mut self.state.meta;
         (meta.now, meta.expiry, meta.clock_ahead) = (wall, wall, 0);
+        meta.unconfirmed = 0;
         self.settle_clock(true, true);
         self.pass_time();
         Ok(Outcome::Done)
+    }
+
+    /// An administrator cannot undo a confirmed time, because that would prolong licenses.
+    fn accept_earlier_clock(&mut self, wall: Millis) -> Done {
+        let has_licenses = self.state.accounts().any(|account| account.sync.last_success.is_some());
+        let confirmed = if has_licenses { self.state.meta.confirmed() } else { wall };
+        if wall.plus(CLOCK_JUMP) < confirmed {
+            let message = format!(
+                "The time cannot go back to {}, because {} is confirmed. If the clock is behind, correct it. \
+                 Otherwise, synchronize with central.",
+                wall.day(),
+                confirmed.day()
+            );
+            return Err(refuse(Reason::State, message));
+        }
+        self.state.meta.unconfirmed = wall.0.saturating_sub(confirmed.0);
+        self.rewind(wall)
+    }
+
+    /// See [`crate::Command::ConfirmTime`].
+    pub fn confirm_time(&mut self, time: Millis, requested: Millis) -> Done {
+        // The response may have been held back for all the time since its request.
+        let latest = time.plus(self.now.0.saturating_sub(requested.0));
+        // One vendor's central must not prolong the licenses of another.
+        let overrules = !self.state.has_several_vendors() && latest < self.state.meta.confirmed();
+        let earliest_clock = if overrules { latest } else { self.state.meta.confirmed() };
+        let clock = self.state.meta.deviating_clock();
+        let right_clock = clock.filter(|wall| *wall < self.now && wall.plus(CLOCK_JUMP) >= earliest_clock.max(time));
+        let confirmed = if right_clock.is_some() { earliest_clock } else { self.state.meta.confirmed() }.max(time);
+        let unconfirmed = right_clock.unwrap_or(self.state.meta.expiry).0.saturating_sub(confirmed.0);
+        self.state.meta.unconfirmed = if unconfirmed > CLOCK_JUMP { unconfirmed } else { 0 };
+        right_clock.map_or(Ok(Outcome::Done), |wall| self.rewind(wall))
     }
 
     fn doubt_clock(&mut self, new: bool) {

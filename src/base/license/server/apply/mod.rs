@@ -3,6 +3,7 @@
 mod addresses;
 mod clock;
 mod restore;
+mod rewind;
 
 use super::settings::check_settings;
 use super::{LIVES, MAX_MEMBERS, MAX_NAMED_SETTINGS, MAX_ROLE_CHANGES, Member, Retirement, RoleChange, Settings};

@@ -27,6 +27,9 @@ impl State {
 impl Apply<'_> {
     fn restore(&mut self, mark: u64, member: Member) {
         self.skip(RESTORED_IDS);
+        if self.state.has_confirmed_time() {
+            self.state.meta.skip_to(self.now);
+        }
         let meta = &mut self.state.meta;
         (meta.now, meta.expiry, meta.clock_ahead) = (self.now, self.now, 0);
         meta.last_batch = (meta.last_batch.0 + RESTORED_TERMS, 0, 0);

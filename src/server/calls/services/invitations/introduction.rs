@@ -71,13 +71,13 @@ fn check_clock(own: Millis, cluster_time: Millis, central: Millis) -> Result<(),
         return Ok(());
     }
     let then =
-        if long_standstill(cluster_time, central).is_some() { AlertValues::SET_UP_AGAIN } else { "connect again" };
+        if long_standstill(cluster_time, central).is_some() { "run `licraft clock accept`" } else { "connect again" };
     Err(AdminError::new(Kind::State, "this server's clock differs from central's, so the invitation was not used")
         .because(format!("this server has {}, and central has {}", minute(own), minute(central)))
         .hint(format!("if central is wrong, tell the vendor. Otherwise, correct the clock with NTP, and {then}")))
 }
 
-/// After a shorter difference, waiting is easier than setting the server up again.
+/// Certificates tolerate a shorter difference.
 fn long_standstill(cluster_time: Millis, clock: Millis) -> Option<AlertValues> {
     let values = NewAlert::standstill(cluster_time, clock)?.values;
     matches!(values, AlertValues::TimeStandsStill { is_long: true, .. }).then_some(values)
@@ -87,5 +87,6 @@ fn check_standstill(cluster_time: Millis, clock: Millis) -> Result<(), AdminErro
     let Some(text) = long_standstill(cluster_time, clock).map(|values| values.text()) else { return Ok(()) };
     Err(AdminError::new(Kind::State, "this server's time is wrong, so the invitation was not used")
         .because(text.message)
-        .hint(text.action))
+        .hint("if the clock is behind, correct it. Otherwise, run ")
+        .command("clock accept"))
 }
