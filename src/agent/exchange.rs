@@ -150,7 +150,7 @@ impl Core {
             Err(error) => return self.elsewhere(round, error.to_string()),
         };
         self.learn_addresses(&directory);
-        self.record.time.learn(verified.answer.time, self.now);
+        self.record.time.learn(verified.answer.time, verified.answer.confirmed_time, self.now);
         self.record.silent_since = None;
         self.silence = None;
         let skew = matches!(&verified.answer.body, AnswerBody::Refused(refused) if refused.code == "clock-skew");

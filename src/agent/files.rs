@@ -82,7 +82,7 @@ impl Core {
             .cloned()
             .ok_or_else(|| unusable("it was already imported, or it answers another product or an older request"))?;
         let verified = self.verify(signed, &written.request, written.has_token)?;
-        self.record.time.learn_late(verified.answer.time, written.at, self.now);
+        self.record.time.learn_late(verified.answer.time, verified.answer.confirmed_time, written.at, self.now);
         let job = match written.kind {
             RequestType::Register => Job::Register,
             RequestType::Report => Job::Report(None),

@@ -111,7 +111,7 @@ impl Core {
         record.trust = trust;
         record.authorization = Some(authorization);
         record.lease_start = Some(Now { wall: 0, uptime: file.lease_start, boot: file.boot });
-        record.time.learn(time, now);
+        record.time.learn(time, None, now);
         record.keep_seats(&file.seats);
         Ok((instance, OuterJob { record, identity: file.identity }))
     }

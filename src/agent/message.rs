@@ -247,6 +247,9 @@ pub struct Answer<'a> {
     pub request: Cow<'a, str>,
     /// The server's clock, milliseconds since the Unix epoch.
     pub time: u64,
+    /// The earliest time to which the server may set its clock back. `None`: `time` is confirmed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub confirmed_time: Option<u64>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub can: Vec<Cow<'a, str>>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -271,6 +274,7 @@ impl<'a> Answer<'a> {
             protocol: PROTOCOL,
             request,
             time,
+            confirmed_time: None,
             can: Vec::new(),
             must_understand: Vec::new(),
             ignored: Vec::new(),

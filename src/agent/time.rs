@@ -34,7 +34,7 @@ pub(super) struct ServerTime {
     pub ticked: Option<Now>,
     /// The time that had passed by then. Corrections do not change it.
     age: u64,
-    /// The newest time that a server has signed.
+    /// The newest time that a server has signed as confirmed.
     pub newest: u64,
 }
 
@@ -73,20 +73,21 @@ impl ServerTime {
     }
 
     /// The server has signed `time` just now.
-    pub(super) fn learn(&mut self, time: u64, now: Now) {
+    pub(super) fn learn(&mut self, time: u64, confirmed: Option<u64>, now: Now) {
         self.set(time, now);
-        self.newest = self.newest.max(time);
+        self.newest = self.newest.max(confirmed.unwrap_or(time));
     }
 
     /// The server has signed `time` in the answer to a file, which was written at the age `written`. If the estimate
     /// cannot be right, it takes the latest time that is possible.
-    pub(super) fn learn_late(&mut self, time: u64, written: u64, now: Now) {
+    pub(super) fn learn_late(&mut self, time: u64, confirmed: Option<u64>, written: u64, now: Now) {
+        let confirmed = confirmed.unwrap_or(time);
         let latest = time.saturating_add(self.age(now).saturating_sub(written));
         // An answer that is imported again must not set the time back.
-        if time > self.newest && !(time..=latest).contains(&self.estimate(now)) {
+        if confirmed > self.newest && !(time..=latest).contains(&self.estimate(now)) {
             self.set(latest, now);
         }
-        self.newest = self.newest.max(time);
+        self.newest = self.newest.max(confirmed);
     }
 
     fn set(&mut self, time: u64, now: Now) {

@@ -203,6 +203,7 @@ func countList(licenses counts) []object {
 type answer struct {
 	Type, Request  string
 	Time, Number   int64
+	ConfirmedTime  *int64 `json:"confirmed_time"`
 	Status         any // A text in a grant, a number in a refusal.
 	Code, Detail   string
 	Ignored        []string

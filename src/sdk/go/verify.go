@@ -314,7 +314,11 @@ func (a *Agent) check(body []byte, r *request, hash string, withToken bool) (*an
 // For other answers the caller saves, so that the account and the instance change together.
 func (a *Agent) learn(ans *answer) error {
 	s := &a.state
-	s.Root, s.Newest = ans.from.Root, most(s.Newest, ans.Time)
+	confirmed := ans.Time
+	if ans.ConfirmedTime != nil {
+		confirmed = *ans.ConfirmedTime
+	}
+	s.Root, s.Newest = ans.from.Root, most(s.Newest, confirmed)
 	if ans.Type == "registered" || ans.Type == "reported" && s.Instance == "" {
 		s.AccountURI = ans.from.AccountURI
 	}

@@ -55,6 +55,7 @@ pub(super) struct Attributed<'a> {
     pub request: Digest32,
     known_signer: Option<String>,
     now: Millis,
+    confirmed_time: Option<u64>,
     can: &'static [&'static str],
     ignored: Vec<String>,
     pub wants_proofs: bool,
@@ -64,12 +65,20 @@ pub(super) struct Attributed<'a> {
 
 impl<'a> Attributed<'a> {
     /// `payload` is `None` if the `bytes` could not be read.
-    pub(super) fn new(signer: &'a AccountSigner, bytes: &[u8], payload: Option<&RequestPayload>, now: Millis) -> Self {
+    pub(super) fn new(
+        signer: &'a AccountSigner,
+        bytes: &[u8],
+        payload: Option<&RequestPayload>,
+        state: &State,
+        now: Millis,
+    ) -> Self {
+        let unconfirmed = state.meta().unconfirmed;
         Self {
             signer,
             request: sha256(bytes),
             known_signer: payload.and_then(|payload| payload.signer.clone()),
             now,
+            confirmed_time: (unconfirmed > 0).then(|| now.0.saturating_sub(unconfirmed)),
             can: if payload.is_some_and(|payload| !payload.can.is_empty()) { &PARTS } else { &[] },
             ignored: payload.map(|payload| payload.ignored.clone()).unwrap_or_default(),
             wants_proofs: payload.is_some_and(|payload| payload.can.iter().any(|name| name == PROOF)),
@@ -107,6 +116,7 @@ impl<'a> Attributed<'a> {
         let status = if let AnswerBody::Refused(refused) = &body { refused.status } else { 200 };
         let (can, ignored) = (self.can.iter().map(|name| (*name).into()).collect(), self.ignored.clone());
         let answer = Answer {
+            confirmed_time: self.confirmed_time,
             can,
             ignored,
             tls_ca: self.tls_ca.clone(),

@@ -108,7 +108,7 @@ impl Files {
     pub fn acknowledgement(&self, state: &State, reporter: &Reporter) -> Result<AnswerFile, Problem> {
         let signer =
             self.0.signer(state.account(reporter.account).ok_or_else(|| internal("a report has no account"))?)?;
-        let mut ask = Attributed::new(&signer, &[], None, self.0.now());
+        let mut ask = Attributed::new(&signer, &[], None, state, self.0.now());
         ask.request = reporter.request;
         AnswerFile::of(ask.answer(reported(state, reporter))?)
     }

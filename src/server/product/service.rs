@@ -234,7 +234,10 @@ impl Service {
         drop(state);
         let mut payload = match request::payload(&bytes) {
             Ok(payload) => payload,
-            Err(problem) => return Attributed::new(&signer, &bytes, None, self.now()).refuse_problem(&problem),
+            Err(problem) => {
+                let state = self.context.ledger.state();
+                return Attributed::new(&signer, &bytes, None, &state, self.now()).refuse_problem(&problem);
+            }
         };
         self.note_arrival(id, learns_addresses(&payload), arrival);
         let needs_address = has_moved || (records_denials && payload.kind == RequestType::Authorize);
@@ -439,7 +442,7 @@ impl Service {
         payload: &RequestPayload,
     ) -> Attributed<'a> {
         let state = self.context.ledger.state();
-        Attributed::new(signer, bytes, Some(payload), self.now())
+        Attributed::new(signer, bytes, Some(payload), &state, self.now())
             .with_tls_ca(&state)
             .with_directory(self.directory(&state))
     }

@@ -194,7 +194,7 @@ final class Exchange {
         store.update(s -> {
             // A file was signed between the export and the import. For the network, both are now.
             if (time < written + s.offset || time > steady + s.offset) s.offset = time - written;
-            s.newest = Math.max(s.newest, time);
+            s.newest = Math.max(s.newest, answer.body().number("confirmed_time", time));
             if (!stub.has("written")) s.server = settings.server();
             s.root = Answer.rootOf(answer.chain());
             if (s.account == null || s.account.equals(answer.account())) s.chain = answer.chain();
