@@ -175,7 +175,7 @@ fn a_wrong_clock_or_fingerprint_stops_it_before_the_invitation_is_used() {
     let (_, invitation) = site.start_vendor(CENTRAL, NAME);
     let clock = site.home(PRIMARY).join("clock");
     std::fs::write(&clock, (200 * 86_400_000_u64).to_string()).unwrap();
-    let node = site.start_node_with(PRIMARY, "LICRAFT_TEST_CLOCK=clock");
+    site.start_node_with(PRIMARY, "LICRAFT_TEST_CLOCK=clock");
     site.run(PRIMARY, "licraft init");
     site.refuses(PRIMARY, &invitation, "clock differs from central's");
 
@@ -189,10 +189,7 @@ fn a_wrong_clock_or_fingerprint_stops_it_before_the_invitation_is_used() {
     assert!(site.run(PRIMARY, "licraft status").contains("stands still"));
 
     // The way out that the messages give.
-    site.kill(node);
-    site.run(PRIMARY, "mv /var/lib/licraft /var/lib/licraft.old");
-    site.start_node(PRIMARY);
-    site.run(PRIMARY, "licraft init");
+    site.run(PRIMARY, "licraft clock accept --yes");
 
     let on_terminal = |site: &Site, reply: &str| {
         let line = format!("sh -c \"echo {reply} | script -qec 'licraft connect {invitation}' /dev/null\"");
@@ -203,7 +200,12 @@ fn a_wrong_clock_or_fingerprint_stops_it_before_the_invitation_is_used() {
     on_terminal(&site, "y");
     let fingerprint = text(&site.json(PRIMARY, "licraft vendor list")[0], "fingerprint");
     assert!(question.contains(&fingerprint), "{question}");
-    assert!(on_terminal(&site, "n").contains("LICRAFT_CONNECTION="), "a known vendor needs no confirmation");
+    let output = on_terminal(&site, "n");
+    let connection = output.split_whitespace().find(|word| word.starts_with("LICRAFT_CONNECTION="));
+    let connection = connection.expect("a known vendor needs no confirmation");
+    site.run(CLIENT, &format!("{connection} licraft agent run --license BASE=1 -- true"));
+    let doctor = || site.command(&site.lab.host(PRIMARY), "licraft doctor").status().unwrap().success();
+    testkit::wait::until("the certificates are right", doctor);
 }
 
 #[test]
@@ -214,9 +216,20 @@ fn a_product_works_again_after_a_wrong_clock_and_after_a_reinstall() {
     let works = |site: &mut Site, connection: &str| {
         site.run(CLIENT, &format!("LICRAFT_CONNECTION={connection} licraft agent run --license BASE=1 -- true"));
     };
+    let last_day = machine::date(machine::now().plus(50 * 86_400_000));
+    site.run(CENTRAL, "licraft central catalog set TERM --name Term --overage refuse");
+    site.run(
+        CENTRAL,
+        &format!("licraft central subscription set T --customer Corp --item TERM=1 --paid-until {last_day}"),
+    );
     site.run(PRIMARY, "licraft init");
     let connection = text(&site.connect(PRIMARY, &invitation), "connection");
+    let has_term = |site: &Site| {
+        let line = format!("LICRAFT_CONNECTION={connection} licraft agent request --dir product --license TERM=1");
+        site.command(&site.lab.host(CLIENT), &line).output().unwrap().status.success()
+    };
     works(&mut site, &connection);
+    assert!(has_term(&site));
     std::fs::write(site.home(PRIMARY).join("phrase"), "a passphrase that is long enough").unwrap();
     site.run(PRIMARY, "licraft backup save right.backup --passphrase-file phrase");
 
@@ -224,6 +237,7 @@ fn a_product_works_again_after_a_wrong_clock_and_after_a_reinstall() {
     std::fs::write(site.home(PRIMARY).join("clock"), (200 * 86_400_000_u64).to_string()).unwrap();
     node = site.start_node_with(PRIMARY, "LICRAFT_TEST_CLOCK=clock");
     works(&mut site, &connection);
+    assert!(!has_term(&site), "the server cannot know that it was not off for so long");
     site.run(PRIMARY, "licraft backup save future.backup --passphrase-file phrase");
     for (file, format, is_ahead) in [("right", "table", false), ("future", "table", true), ("future", "json", true)] {
         let line = format!("licraft backup verify {file}.backup --passphrase-file phrase -o {format}");
@@ -232,9 +246,8 @@ fn a_product_works_again_after_a_wrong_clock_and_after_a_reinstall() {
     }
 
     site.kill(node);
-    site.run(PRIMARY, "mv /var/lib/licraft /var/lib/licraft.future");
     node = site.start_node(PRIMARY);
-    site.run(PRIMARY, "licraft backup restore right.backup --passphrase-file phrase");
+    testkit::wait::until("the paid license is back, without a command", || has_term(&site));
     works(&mut site, &connection);
 
     site.kill(node);

@@ -9,7 +9,7 @@ use crate::products::Products;
 use crate::setup::Access;
 use crate::story::Story;
 use crate::world::{PRIVATE_NETWORK, SECOND, World, control, note, spawn};
-use crate::{Options, disasters, durability, history, leases, names, partitions, queue, setup, unattended};
+use crate::{Options, clocks, disasters, durability, history, leases, names, partitions, queue, setup, unattended};
 use anyhow::{Context, Result, ensure};
 use clap::ValueEnum;
 use futures::future::try_join_all;
@@ -82,6 +82,8 @@ pub enum Episode {
     UnlistedNode,
     /// All nodes restart while DNS is down
     BootWithoutDns,
+    /// All nodes start with clocks that are far ahead, which are corrected later
+    WrongStart,
 }
 
 impl Episode {
@@ -173,6 +175,7 @@ pub async fn run(options: &Options) -> Result<()> {
             Episode::NameFailure => names::name_failure(world).await?,
             Episode::UnlistedNode => names::unlisted_node(world).await?,
             Episode::BootWithoutDns => names::boot_without_dns(world).await?,
+            Episode::WrongStart => clocks::wrong_start(world).await?,
         }
         Operator::new(world).restore_cluster().await?;
         baseline.check(world).await?;

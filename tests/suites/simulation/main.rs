@@ -5,6 +5,7 @@
 
 mod agents;
 mod balancer;
+mod clocks;
 mod disasters;
 mod dns;
 mod durability;

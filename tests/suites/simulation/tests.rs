@@ -127,6 +127,11 @@ mod simulation {
     }
 
     #[test]
+    fn a_start_with_wrong_clocks_leaves_no_damage() {
+        simulate(&format!("1 --seeds={} --episodes=1 --episode=wrong-start", seeds(2, 8)));
+    }
+
+    #[test]
     fn a_seed_repeats_its_trace() {
         simulate("1 --seeds=2 --episodes=1 --episode=storm --twice");
     }

@@ -208,8 +208,12 @@ impl Life {
             68..75 => self.remove(),
             75..85 => self.free_early(),
             85..88 if now > self.failed_over + 3 * DAY => {
-                self.did("failover", String::new());
-                self.rig.fail_over();
+                if (now / DAY).is_multiple_of(2) {
+                    self.did("failover", String::new());
+                    self.rig.fail_over();
+                } else {
+                    self.start_with_wrong_clock();
+                }
                 self.model.failed_over();
                 self.failed_over = now;
             }
@@ -217,6 +221,16 @@ impl Life {
             _ => {}
         }
         self.model.note_shortages(now);
+    }
+
+    /// "A wrong clock leaves no lasting damage", so the model treats it like any other start.
+    fn start_with_wrong_clock(&mut self) {
+        let error = 2 * HOUR + self.model.now % (360 * DAY);
+        self.did("wrong clock", format!("{} days ahead", error / DAY));
+        self.rig.start_with_clock_ahead(error);
+        (0..100).for_each(|_| _ = self.rig.ledger.must(Command::PassTime));
+        self.rig.correct_clock();
+        self.rig.ledger.must(Command::AcceptClock { time: Millis(self.model.now) });
     }
 
     pub fn synchronize(&mut self) {

@@ -3,6 +3,7 @@
 //! `LICRAFT_YEARS_FIRST` is the first seed, and `LICRAFT_YEARS_SEEDS` the number of seeds.
 
 mod cases;
+mod clocks;
 mod ends;
 mod grace;
 mod life;
@@ -34,7 +35,7 @@ const EXPECTED: &str = "order, future order, repeated order, renewal, late renew
     taken back, ended offline, learned of its removal, old report, scheduled synchronization, renewal arrived in time, \
     renewal from today, rule of a line, rename, restore, reconnection, checkout, checkout in the grace, checkout denied, \
     subscription renewal, subscription change, suspension, resumption, cancellation, reactivation, outdated event, \
-    forged response, final end, borrowed into the grace, renewal during a suspension, change during a suspension";
+    wrong clock, forged response, final end, borrowed into the grace, renewal during a suspension, change during a suspension";
 
 #[test]
 fn three_years_agree_with_the_model() {

@@ -18,7 +18,7 @@ use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicU64, Ordering};
 use store::codec;
 use tower::ServiceExt;
 use upstream::{Upstream, UpstreamError, VendorRoot};
@@ -36,6 +36,8 @@ pub struct Rig {
     /// When the active node has last heard each instance.
     heard: BTreeMap<InstanceId, u64>,
     serial: u32,
+    /// How far the server's clock is ahead of all others.
+    clock_error: Arc<AtomicU64>,
     pub runtime: tokio::runtime::Runtime,
     pub dir: tempfile::TempDir,
 }
@@ -75,7 +77,9 @@ impl Rig {
         let dir = tempfile::tempdir().unwrap();
         let home = dir.path().join("central");
         let ledger = MemoryLedger::new(Arc::new(|| Millis(START + 12 * HOUR)), ());
-        let central = Service::create(&home, "Test", None, &Caller::operator("shop"), ledger.clock()).unwrap();
+        let clock_error = Arc::default();
+        let clock = true_clock(&ledger, &clock_error);
+        let central = Service::create(&home, "Test", None, &Caller::operator("shop"), clock).unwrap();
         let root = VendorRoot::from_file(&home.join("vendor-root.pem")).unwrap();
         let administrator = User::new("admin".into(), Role::SystemAdministrator, Sealed(vec![1]), false);
         ledger.must(Command::Initialize { server_uid: "01".repeat(16), administrator });
@@ -110,6 +114,7 @@ impl Rig {
             router,
             heard: BTreeMap::new(),
             serial: 0,
+            clock_error,
             runtime: tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap(),
             dir,
             customer: "Example".into(),
@@ -133,7 +138,7 @@ impl Rig {
     }
 
     pub fn now(&self) -> u64 {
-        self.ledger.now().0
+        self.ledger.now().0 - self.clock_error.load(Ordering::SeqCst)
     }
 
     fn clocks(&self) -> Now {
@@ -188,7 +193,7 @@ impl Rig {
     }
 
     pub fn restore(&mut self, backup: &Path) {
-        self.central = Service::open(backup, self.ledger.clock()).unwrap();
+        self.central = Service::open(backup, true_clock(&self.ledger, &self.clock_error)).unwrap();
     }
 
     /// The vendor releases the account by mistake, and gives the customer a new code.
@@ -253,6 +258,30 @@ impl Rig {
         self.ledger.must(Command::Resume { node_id, term, cause: "a test".into(), planned: false, gap_ms: 0 });
         (self.upstream, self.router) = node(&self.context, &self.root);
         self.heard.values_mut().for_each(|heard| *heard = now);
+    }
+
+    /// The server is off for this long.
+    pub fn start_after(&mut self, outage: u64) {
+        self.ledger.ahead.fetch_add(outage, Ordering::SeqCst);
+        self.fail_over();
+    }
+
+    pub fn start_with_clock_ahead(&mut self, error: u64) {
+        self.clock_error.store(error, Ordering::SeqCst);
+        self.start_after(error);
+    }
+
+    /// The clock of the running server jumps ahead.
+    pub fn doubt_clock(&self, error: u64) {
+        self.clock_error.store(error, Ordering::SeqCst);
+        self.ledger.ahead.fetch_add(error, Ordering::SeqCst);
+        self.ledger.behind.store(error, Ordering::SeqCst);
+    }
+
+    pub fn correct_clock(&self) {
+        self.ledger.ahead.fetch_sub(self.clock_error.swap(0, Ordering::SeqCst), Ordering::SeqCst);
+        self.ledger.behind.store(0, Ordering::SeqCst);
+        self.ledger.must(Command::PassTime);
     }
 
     /// A new product of version 2.0, and the call that registers it.
@@ -354,6 +383,11 @@ impl Rig {
             (response.status().as_u16(), to_bytes(response.into_body(), usize::MAX).await.unwrap().to_vec())
         })
     }
+}
+
+fn true_clock(ledger: &MemoryLedger, error: &Arc<AtomicU64>) -> machine::Clock {
+    let (clock, error) = (ledger.clock(), error.clone());
+    Arc::new(move || Millis(clock().0 - error.load(Ordering::SeqCst)))
 }
 
 fn node(context: &ProductContext, root: &VendorRoot) -> (Upstream, axum::Router) {
