@@ -2,9 +2,10 @@
 
 use crate::public_url::{PublicHost, keep_former_host, lines_of, note_removed_hosts, parse_hosts, public_host};
 use crate::refusal::{CentralError, Result, invalid, refused};
-use crate::store::{Change, Snapshot, StoreError};
+use crate::store::{Change, HostingCluster, Snapshot, StoreError};
 use backup::Daily;
 use connectors::directory::rules;
+use connectors::login;
 use connectors::settings::{
     BACKUP_KEEP, BACKUP_PASSPHRASE, DIRECTORY_CHECK, Group, Input, LDAP, OPENID, OUTGOING, Setting, TRUST,
     check_together, setting,
@@ -197,6 +198,21 @@ pub fn set_settings(snapshot: &Snapshot, asked: Vec<(String, String)>, change: &
 pub fn save_settings(settings: Settings, change: &mut Change) {
     let Settings { proxy, proxy_login, named, secrets, .. } = settings;
     change.batch.put(Stored::KEY, &Stored { proxy, proxy_login, named, secrets });
+}
+
+/// Takes the logins out of the URLs that format 6 of the store has accepted.
+pub fn move_logins(snapshot: &Snapshot, change: &mut Change) -> Result<()> {
+    let mut settings = load_settings(snapshot)?;
+    if settings.named.values().any(|text| login::is_in(text)) {
+        login::move_named(&mut settings, &load_sealer(snapshot)?);
+        save_settings(settings, change);
+    }
+    // Central has never sent these, because it has an admin identity.
+    if let Some(mut cluster) = snapshot.get::<HostingCluster>(HostingCluster::KEY)? {
+        cluster.endpoints = cluster.endpoints.iter().map(|url| login::removed(url)).collect();
+        change.batch.put(HostingCluster::KEY, &cluster);
+    }
+    Ok(())
 }
 
 /// The vendor's directory has only the vendor's people, so it gives only this role.

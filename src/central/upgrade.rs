@@ -6,6 +6,7 @@ use crate::refusal::Result;
 use crate::sales::{ORDER_TABLE, found_catalog, identify_changes, turn_terms_into_orders};
 use crate::servers::begin_copy;
 use crate::service::Service;
+use crate::settings::move_logins;
 use crate::store::{Batch, Change, INDEXED, Meta, ServerRecord, StoreError, TlsIssuer, ascending, decode};
 use documents::Der;
 use legacy::VERSION;
@@ -52,8 +53,8 @@ pub fn bring_up_to_date(service: &Service, meta: &[u8]) -> Result<Option<String>
         convert_to_format_5(service)?;
     }
     if format < 7 {
-        // No record changes. The number keeps out versions that would drop what this one stores.
         let mut change = service.begin("upgrade")?;
+        move_logins(&service.snapshot()?, &mut change)?;
         change.meta.format = 7;
         service.finish(change)?;
     }

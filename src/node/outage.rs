@@ -42,8 +42,8 @@ struct Watcher {
     /// Since when no node has served, on both clocks.
     since: Option<(Instant, Millis)>,
     checked: Option<Instant>,
-    /// The delivery of each channel's oldest notification. It ends with `true` when that has arrived.
-    deliveries: BTreeMap<String, JoinHandle<bool>>,
+    /// The delivery of each channel's oldest notification. It ends with the notification that has arrived.
+    deliveries: BTreeMap<String, JoinHandle<Option<Notice>>>,
 }
 
 /// Runs until the process ends, so it outlasts a promotion.
@@ -115,6 +115,8 @@ impl Watcher {
             }
             self.record.open = Some(alert.clone());
             self.notify(alert, false);
+            // The retries for an earlier outage must not hold this one up.
+            self.deliveries.values().for_each(JoinHandle::abort);
         }
     }
 
@@ -137,14 +139,15 @@ impl Watcher {
             if self.deliveries.get(name).is_some_and(|delivery| !delivery.is_finished()) {
                 continue;
             }
-            // A panic has been logged.
+            // A panic has been logged, and an aborted delivery starts again.
             if let Some(delivery) = self.deliveries.remove(name)
-                && delivery.await.unwrap_or(false)
+                && let Ok(Some(arrived)) = delivery.await
+                && let Some(position) = waiting.iter().position(|notice| *notice == arrived)
             {
-                waiting.pop_front();
+                waiting.drain(..=position);
             }
-            if let Some(notice) = waiting.front() {
-                let delivery = self.service.clone().send_own_notice(name.clone(), notice.clone());
+            if !waiting.is_empty() {
+                let delivery = self.service.clone().send_own_notice(name.clone(), waiting.clone().into());
                 self.deliveries.insert(name.clone(), tokio::spawn(delivery));
             }
         }

@@ -15,8 +15,8 @@ use tokio::sync::watch;
 use tokio_util::task::AbortOnDropHandle;
 use upstream::{Asked, SyncService, Upstream, UpstreamError, VendorRoot};
 
-/// The vendor root (PEM), the proxy, its encrypted login, and [`Outgoing::SETTINGS`].
-type Way = (String, String, Option<Sealed>, [Option<String>; 2]);
+/// The vendor root (PEM), the proxy, its encrypted login, [`Outgoing::SETTINGS`], and central's encrypted login.
+type Way = (String, String, Option<Sealed>, [Option<String>; 2], Option<Sealed>);
 
 /// Keeps one [`Upstream`] for each vendor, with its present root and proxy.
 pub struct UpstreamKeeper {
@@ -40,14 +40,15 @@ impl UpstreamKeeper {
 
     fn of_vendor(&self, id: VendorId) -> Result<Arc<Upstream>, AdminError> {
         let state = self.ledger.state();
-        let Settings { proxy, proxy_login, named, .. } = state.settings();
+        let Settings { proxy, proxy_login, named, secrets, .. } = state.settings();
         let Some(pem) = state.vendor(id).map(|vendor| vendor.root) else {
             return Err(AdminError::new(Kind::State, "no vendor root was imported, so central cannot be trusted")
                 .hint("enter your vendor's invitation")
                 .with("connect"));
         };
         let outgoing = Outgoing::SETTINGS.map(|key| named.get(key).cloned());
-        let way = (pem.to_owned(), proxy.clone(), proxy_login.clone(), outgoing);
+        let login = state.vendor(id).and_then(|vendor| secrets.get(&connectors::login::central_key(vendor.url)));
+        let way = (pem.to_owned(), proxy.clone(), proxy_login.clone(), outgoing, login.cloned());
         let mut current = self.current.lock();
         if let Some((known, upstream)) = current.get(&id)
             && *known == way

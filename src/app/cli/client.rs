@@ -274,6 +274,9 @@ fn parse_endpoint(text: &str) -> Result<Endpoint, CliError> {
     if let Some(path) = text.strip_prefix("unix:").filter(|p| !p.is_empty()) {
         return Ok(Endpoint::Socket(path.into()));
     }
+    if text.contains('@') {
+        return Err(CliError::usage("an endpoint must not contain a login").hint("authenticate with --identity"));
+    }
     let url = url::Url::parse(text).ok().filter(|u| u.scheme() == "https" && u.path() == "/");
     match url.as_ref().and_then(|u| u.host_str()) {
         Some(host) => {

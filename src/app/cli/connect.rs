@@ -30,7 +30,7 @@ const LICENSES: &[&str] = &["license", "tag", "virtualAccount", "purchased", "in
   licraft connect --offline licraft+invite://central.example.com:9444/DATA
 
 It adds the vendor, registers the account and synchronizes it. After a failure, run it again.
-After a success, it prints the same connection string again, or a new one if you have revoked it.")]
+After a success, it prints the same connection string again, or none if you have revoked its token.")]
 pub struct Args {
     /// The invitation from your vendor; `-` reads it from standard input. Default: prompt on the terminal.
     #[arg(env = "LICRAFT_INVITATION", hide_env_values = true)]
@@ -176,6 +176,11 @@ fn describe(reply: &AcceptInvitationReply, request_file: Option<&str>, context: 
         put(&format!(
             "Give products this connection string, which has no expiry date:\n{variable}={}\n",
             word(connection)
+        ));
+    } else {
+        put(&format!(
+            "The token from the first `connect` was revoked, so there is no connection string. To create another one, \
+             run `licraft token create --account {name}`.\n"
         ));
     }
 }

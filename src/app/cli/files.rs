@@ -34,6 +34,11 @@ pub fn secret(file: &Path) -> Result<Zeroizing<String>, CliError> {
     read(file, input::secret::MAX_FILE, input::secret::line)
 }
 
+/// Whether a value from the command line is the name of a file or of a pipe, as from `<(COMMAND)`.
+pub fn is_named_by(value: &str) -> bool {
+    std::fs::metadata(input::typed::trim(value)).is_ok_and(|file| !file.is_dir())
+}
+
 /// A request or an answer. Its receiver knows the limit of its kind.
 pub fn signed(file: &Path) -> Result<String, CliError> {
     read(file, documents::MAX_DOCUMENT_BYTES, input::text::signed)

@@ -56,8 +56,16 @@ const COLUMNS: &[&str] = &["key", "value", "description"];
 pub(super) fn given(key: &str, value: String) -> Result<String, CliError> {
     let Some(file) = value.strip_prefix('@') else {
         // The server cannot tell a file name from a password or a message.
-        if std::path::Path::new(&value).is_file() {
+        if super::files::is_named_by(&value) {
             let argument = input::shell::word(format!("@{value}"));
+            // Each secret of central is also one of a server.
+            if calls::settings::all().any(|setting| setting.key == key && matches!(setting.input, Input::Secret(_))) {
+                return Err(CliError::usage(format!(
+                    "the value for {key} is the name of a file, and nothing has changed"
+                ))
+                .because("the name itself would become the secret")
+                .hint(format!("to use the file's content, write {argument}")));
+            }
             errln!("WARNING: the value is the name of a file. To use the content of that file, write {argument}");
         }
         return Ok(value);

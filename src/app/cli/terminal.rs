@@ -107,6 +107,10 @@ pub fn ask_wrapped_secret(question: &str, is_incomplete: fn(&str) -> bool) -> Re
 /// A secret from an argument or from the environment. `-` reads it from standard input.
 pub fn secret(given: String) -> Result<String, CliError> {
     if given != "-" {
+        if super::files::is_named_by(&given) {
+            return Err(CliError::usage("this secret is the name of a file")
+                .hint(format!("to use the file's content, pass `-` and add `<{}`", input::shell::word(&given))));
+        }
         return Ok(given);
     }
     super::files::read(given.as_ref(), input::secret::MAX_FILE, input::secret::phrase).map(|text| text.to_string())

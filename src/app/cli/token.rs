@@ -13,6 +13,7 @@ use proto::admin::{
     CreateTokenReply, CreateTokenRequest, ExtendTokenRequest, ListTokensRequest, Token, TokenLimitsClient, TokenRef,
     TokenStatus, TokensClient, VirtualAccountRef,
 };
+use std::io::IsTerminal;
 use std::process::ExitCode;
 
 /// Manage the tokens that products register with.
@@ -29,7 +30,7 @@ pub struct Args {
 
 #[derive(Subcommand, Debug)]
 enum Verb {
-    /// Create a token and print its connection string.
+    /// Create a token and print its connection string. In a script, add `-o json`.
     #[command(after_help = "Examples:
   licraft token create --account TEST --virtual-account Lab --expires-days 7
   TOKEN=$(licraft token create --account TEST -o plain | cut -f2)
@@ -208,39 +209,32 @@ async fn issue(asked: CreateTokenRequest, context: &Context) -> Result<(), CliEr
         made.connection = agent::ConnectionString::new(&made.url, &made.ca, &made.token, ephemeral).to_string();
     }
     match context.format {
-        Format::Table => {
-            describe(&made);
-            put(&format!("{}\n", made.register));
-        }
+        Format::Table => describe(&made),
         format => print_one(format, &Row::of(&made, &["id", "token", "expires", "url", "ca", "register"])),
     }
     Ok(())
 }
 
-/// Writes to standard error, because scripts run standard output as a command.
 fn describe(made: &CreateTokenReply) {
-    // An older server does not send these fields.
+    // An older server sends neither the limits nor the variable.
+    let limits = if made.limits.is_empty() { "was created" } else { &made.limits };
+    put(&format!("Token {} {limits}.\n", made.id));
+    if !made.limits.is_empty() && made.expires.is_some() {
+        put(&format!("To deploy it for longer, run `licraft token extend {} --no-expiry`.\n", made.id));
+    }
+    // The output of a script often ends in a log.
+    if !std::io::stdout().is_terminal() {
+        errln!(
+            "The token and its connection string are not printed into a pipe or a file. Run `licraft token list \
+             --reveal` to see them. In a script, add `-o json` to this command."
+        );
+        return;
+    }
     let plain = agent::ConnectionString::VARIABLE;
     let variable = if made.variable.is_empty() { plain } else { &made.variable };
-    if !made.limits.is_empty() {
-        errln!("Token {} {}.", made.id, made.limits);
-        if made.expires.is_some() {
-            errln!("To deploy it for longer, run `licraft token extend {} --no-expiry`.", made.id);
-        }
+    put(&format!("Connection string for products and SDKs:\n{variable}={}\n\n", made.connection));
+    if variable != plain {
+        put(&format!("If the product does not find this variable, set {plain} instead.\n\n"));
     }
-    // The standard error of a script may be a log that must not get the token.
-    if has_one_output() {
-        errln!("Connection string for products and SDKs:\n{variable}={}\n", made.connection);
-        if variable != plain {
-            errln!("If the product does not find this variable, set {plain} instead.\n");
-        }
-    } else {
-        errln!("The connection string is not printed into a pipe or a log. In a script, add `-o json` to get it.");
-    }
-}
-
-/// Whether standard output and standard error are the same terminal, pipe or file.
-fn has_one_output() -> bool {
-    let stats = (rustix::fs::fstat(std::io::stdout()), rustix::fs::fstat(std::io::stderr()));
-    matches!(stats, (Ok(output), Ok(error)) if (output.st_dev, output.st_ino) == (error.st_dev, error.st_ino))
+    put(&format!("{}\n", made.register));
 }

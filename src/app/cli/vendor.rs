@@ -77,6 +77,9 @@ struct SetArgs {
     /// New URL of its central. '' stops connecting to it.
     #[arg(long, group = "changes")]
     url: Option<String>,
+    /// File with NAME:PASSWORD for a reverse proxy in front of its central. An empty file removes the login.
+    #[arg(long, value_name = "FILE", group = "changes", help_heading = "Advanced")]
+    login_file: Option<PathBuf>,
     /// File with its new root certificate.
     #[arg(long, value_name = "FILE", group = "changes")]
     root: Option<PathBuf>,
@@ -94,9 +97,10 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
             let reply = context.call(ListVendorsRequest::default(), VendorsClient::list).await?;
             context.list("vendors", &reply.vendors, &["id", "name", "url", "accounts", "fingerprint", "sharesDemand"]);
         }
-        Verb::Set(SetArgs { vendor, name, url, root, share_demand, yes }) => {
+        Verb::Set(SetArgs { vendor, name, url, login_file, root, share_demand, yes }) => {
             let root = root.as_deref().map(read).transpose()?;
-            let request = ChangeVendorRequest { vendor, name, url, root, force: false, share_demand };
+            let login = login_file.as_deref().map(files::secret).transpose()?.map(|login| login.to_string());
+            let request = ChangeVendorRequest { vendor, name, url, root, force: false, share_demand, login };
             let change = async |force: bool| {
                 let request = ChangeVendorRequest { force, ..request.clone() };
                 context.call(request, VendorsClient::change).await

@@ -4,6 +4,7 @@
 pub mod directory;
 pub mod kubernetes;
 pub mod ldap;
+pub mod login;
 pub mod notice;
 pub mod oidc;
 pub mod outgoing;

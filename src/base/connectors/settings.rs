@@ -1,5 +1,6 @@
 //! What a setting is, and the settings that a server and central both have.
 
+use crate::login;
 use Input::{Certificates, Number, Secret, Text};
 use license::{MAX_PASSWORD_BYTES, Sealed, Settings};
 use net::{AdminError, Kind};
@@ -149,6 +150,8 @@ impl Setting {
             .find(|(key, _)| *key == self.key)
             .map_or(self.default.to_owned(), |(_, text)| text);
         match self.input {
+            _ if self.key == login::CENTRAL && login::has_central(settings, &settings.central_url) => "set".to_owned(),
+            _ if self.instead_of_login().is_some() => login::removed(&text),
             Input::Secret(_) if !text.is_empty() => "set".to_owned(),
             Input::Certificates => {
                 let all = pki::ca::certificates_from_pem(text.as_bytes()).unwrap_or_default();
@@ -156,6 +159,11 @@ impl Setting {
             }
             _ => text,
         }
+    }
+
+    /// If it is a URL, what to do with a login.
+    fn instead_of_login(&self) -> Option<&'static str> {
+        login::URL_SETTINGS.into_iter().find(|(key, _)| *key == self.key).map(|(_, instead)| instead)
     }
 
     /// Its value in [`Settings::named`], or its default.
@@ -217,12 +225,17 @@ impl Setting {
         if let Input::OneOf(names) = self.input {
             must(text.is_empty() || names.contains(&text), &format!("one of {}", names.join(", ")))?;
         }
+        if let Some(instead) = self.instead_of_login()
+            && (login::is_in(text) || self.key == "proxy" && text.contains('@'))
+        {
+            return Err(format!("it must not contain a login, because it is shown and logged; {instead}"));
+        }
         let url = url::Url::parse(text).ok().filter(url::Url::has_host);
         let is = |scheme: &str| url.is_some() && text.starts_with(scheme);
         match self.key {
             _ if text.is_empty() => {}
             // RFC 7617, section 2.
-            "proxy-login" if text.split_once(':').is_none_or(|(name, _)| name.is_empty()) => {
+            "proxy-login" | login::CENTRAL if text.split_once(':').is_none_or(|(name, _)| name.is_empty()) => {
                 must(false, "NAME:PASSWORD")?
             }
             key if matches!(self.input, Secret(_)) && key != BACKUP_PASSPHRASE.key => must(
@@ -242,10 +255,6 @@ impl Setting {
                 )?;
                 return Ok(pki::ca::certificates_pem(all.iter().map(Vec::as_slice)));
             }
-            "proxy" if text.contains('@') => return Err(
-                "it must not contain a name or a password, because it is shown and logged; set them in `proxy-login`"
-                    .into(),
-            ),
             "proxy" => must(
                 is("http://") && url.iter().all(|url| url.path() == "/" && url.query().is_none()),
                 "an http URL of a host and its port, as in http://proxy.example.com:3128",

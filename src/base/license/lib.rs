@@ -79,8 +79,8 @@ pub use accounts::{
     MAX_KEY, MAX_VENDORS, MAX_VIRTUAL_ACCOUNTS, StoredAttestation, StoredVendor, Vendor, VirtualAccount,
 };
 pub use alerts::{
-    Acknowledgement, Alert, AlertKey, AlertKind, DeliveryAttempt, MAX_DELIVERIES, MAX_NOTICES, MAX_PAST_ALERTS,
-    MAX_RAISED_ALERTS, MAX_RECEIVERS, Notice, PastAlert, Receiver, Sent, warning,
+    Acknowledgement, Alert, AlertKey, AlertKind, ChannelProgress, DeliveryAttempt, MAX_DELIVERIES, MAX_INCIDENTS,
+    MAX_NOTICES, MAX_PAST_ALERTS, MAX_RAISED_ALERTS, MAX_RECEIVERS, Notice, PastAlert, Receiver, Sent, warning,
 };
 pub use allocation::{
     AllocationGroup, AllocationRule, Bypass, GroupMember, InstanceMachine, MAX_SEAT_RULES, MEMBERS_PER_COMMAND,

@@ -114,9 +114,10 @@ pub fn seal_webhook_secrets(snapshot: &Snapshot, change: &mut Change) -> Result<
 
 fn check_url(text: &str) -> Result<String> {
     match reqwest::Url::parse(input::typed::trim(text)) {
-        Ok(url) if !url.username().is_empty() || url.password().is_some() => {
-            Err(invalid("url", "the address must not contain a login, because it is shown"))
-        }
+        Ok(url) if !url.username().is_empty() || url.password().is_some() => Err(invalid(
+            "url",
+            "the address must not contain a login, because it is shown; let the receiver check the signature instead",
+        )),
         Ok(url) if url.scheme() == "https" && url.as_str().len() <= MAX_URL => Ok(url.into()),
         _ => Err(invalid("url", format!("the address must begin with https://, and have at most {MAX_URL} bytes"))),
     }

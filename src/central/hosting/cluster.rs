@@ -39,6 +39,10 @@ pub struct Cluster(Channel);
 
 /// The address of `https://HOST[:PORT]`, and the name that its certificate must have.
 fn parse_endpoint(text: &str) -> Result<(String, ServerName<'static>), AdminError> {
+    if text.contains('@') {
+        let message = "the address of a node must not contain a login, because central uses its admin identity";
+        return Err(AdminError::new(Kind::Invalid, message).at("endpoints"));
+    }
     let parse = || {
         let url = Url::parse(text).ok().filter(|url| url.scheme() == "https" && url.path() == "/")?;
         let host = url.host_str()?;

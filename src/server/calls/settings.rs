@@ -17,6 +17,15 @@ pub const CENTRAL_URL: Setting = setting(
     "URL of the first vendor's central; empty if you only exchange files",
 );
 
+pub const CENTRAL_LOGIN: Setting = setting(
+    connectors::login::CENTRAL,
+    "Central login",
+    Input::Secret(CENTRAL_URL.key),
+    "",
+    "NAME:PASSWORD, if a reverse proxy in front of central asks for it; stored encrypted and never shown; set it again \
+     when the URL changes",
+);
+
 /// The settings by group.
 #[rustfmt::skip]
 pub const GROUPS: [(&str, &[Setting]); 11] = {
@@ -26,6 +35,7 @@ pub const GROUPS: [(&str, &[Setting]); 11] = {
             CENTRAL_URL,
             setting("vendor-root", "Vendor root certificate", Certificates, "",
                 "a PEM file from the first vendor, shown as its SHA-256 fingerprint"),
+            CENTRAL_LOGIN,
         ]),
         OUTGOING,
         ("Addresses", &[

@@ -2,6 +2,7 @@
 //! the signature of a response makes it valid.
 
 use super::vendor_root::VendorRoot;
+use connectors::login;
 use connectors::outgoing::{Http, Outgoing, explain};
 use documents::MAX_DOCUMENT_BYTES;
 use documents::RefusalReason;
@@ -41,6 +42,9 @@ impl LinkError {
 /// An HTTPS client that also trusts the vendor root.
 pub(super) struct Link {
     http: Http,
+    /// For the login at a reverse proxy.
+    settings: Settings,
+    sealer: Sealer,
 }
 
 impl Link {
@@ -51,7 +55,8 @@ impl Link {
             }
             outgoing.http()
         });
-        Ok(Self { http: http.map_err(|error| PkiError::Tls(explain(&error)))? })
+        let http = http.map_err(|error| PkiError::Tls(explain(&error)))?;
+        Ok(Self { http, settings: settings.clone(), sealer: sealer.clone() })
     }
 
     /// Posts `document` to the central at `base`.
@@ -65,9 +70,15 @@ impl Link {
         document: Vec<u8>,
         timeout: Duration,
     ) -> Result<Vec<u8>, LinkError> {
+        let login = login::for_central(&self.settings, &self.sealer, base);
+        let base: &str = &login::removed(base);
         let url = format!("{}{DOCUMENTS_PATH}", base.trim_end_matches('/'));
         let unreachable = |why: String| LinkError::Unreachable { url: base.to_owned(), why };
-        let request = self.http.client.post(&url).timeout(timeout).header(CONTENT_TYPE, DOCUMENT_TYPE);
+        let mut request = self.http.client.post(&url).timeout(timeout).header(CONTENT_TYPE, DOCUMENT_TYPE);
+        let login = login.map_err(|error| unreachable(format!("its login cannot be decrypted: {error}")))?;
+        if let Some((name, password)) = login.as_ref().and_then(|login| login.split_once(':')) {
+            request = request.basic_auth(name, Some(password));
+        }
         let mut response = self.http.send(request.body(document)).await.map_err(|e| unreachable(explain(&e)))?;
         let status = response.status();
         let mut body = Vec::new();
@@ -87,8 +98,12 @@ impl Link {
                 None => LinkError::Failed { url: base.to_owned(), status: problem.status, detail: problem.detail },
             }),
             Err(_) => {
-                let detail = "this is not a response from central; check the URL".to_owned();
-                Err(LinkError::Failed { url: base.to_owned(), status: status.as_u16(), detail })
+                let detail = if status == reqwest::StatusCode::UNAUTHORIZED {
+                    "a proxy in front of it needs a valid login; set it with `licraft vendor set VENDOR --login-file FILE`"
+                } else {
+                    "this is not a response from central; check the URL"
+                };
+                Err(LinkError::Failed { url: base.to_owned(), status: status.as_u16(), detail: detail.to_owned() })
             }
         }
     }

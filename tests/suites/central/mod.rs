@@ -17,6 +17,7 @@ mod keys;
 mod limits;
 mod line_rules;
 mod lists;
+mod logins;
 mod models;
 mod once;
 mod operate;

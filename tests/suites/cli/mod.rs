@@ -2,12 +2,15 @@
 
 mod failures;
 pub mod fake;
+mod mock;
 mod monitoring;
+mod notifications;
 mod offline;
 mod online;
 mod privacy;
 mod process;
 mod remote;
+mod secrets;
 mod service;
 mod status_json;
 mod usability;

@@ -354,7 +354,7 @@ fn all_product_instances_are_listed_a_thousand_at_a_time() {
 fn a_proxy_is_set_without_a_password() {
     let node = Node::with_account();
     for (value, says) in [
-        ("http://ann:secret@proxy:3128", "it must not contain a name or a password"),
+        ("http://ann:secret@proxy:3128", "it must not contain a login"),
         ("ftp://proxy:21", "it must be an http URL"),
         ("proxy:3128/path", "it must be an http URL"),
         ("nonsense", "as in http://proxy.example.com:3128"),
@@ -457,9 +457,6 @@ fn virtual_accounts_and_tokens() {
         let url = if url.contains('[') { format!("'{}'", part("url")) } else { part("url") };
         let whole = format!("LICRAFT_TOKEN={} licraft agent register --url {url} --ca {ca}", part("token"));
         assert_eq!(part("register"), whole);
-        let printed = table(&node, &["token", "create"]);
-        assert_eq!(printed.lines().count(), 1, "on its own line: {printed}");
-        assert_eq!(printed.trim_end().split_once(' ').unwrap().1, whole.split_once(' ').unwrap().1);
     }
     let id = listed["id"].to_string();
     node.run(&["token", "revoke", &id, "-y"]).success();

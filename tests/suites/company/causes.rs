@@ -69,5 +69,5 @@ fn an_expired_subscription_is_one_notification_and_one_acknowledgement() {
     until("the end of the incident", || got(&lab, "v2").iter().any(resolves));
     until("the all-clear", || ["signed", "slack"].iter().all(|path| got(&lab, path).len() > 1));
     assert_eq!(["signed", "slack"].map(|path| got(&lab, path).len()), [2, 2]);
-    assert_eq!(got(&lab, "v2").iter().filter(|event| event["event_action"] == "trigger").count(), 1);
+    assert_eq!(got(&lab, "v2").len(), 2, "one trigger and one resolve");
 }

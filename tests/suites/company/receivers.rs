@@ -137,7 +137,10 @@ fn webhooks(lab: &Lab, at: &str) {
     until("the end of the incident", || got(lab, "v2").iter().any(resolves));
 
     until("further attempts", || got(lab, "broken").len() >= 4);
-    assert_eq!(["gone", "busy"].map(|path| got(lab, path).len()), [1, 1]);
+    assert_eq!(got(lab, "gone").len(), 1);
+    // During a pause, only a newer alert is attempted.
+    let busy = got(lab, "busy");
+    assert!(busy[1..].iter().all(|body| body["type"] == "alert.raised" && body["id"] != busy[0]["id"]), "{busy:?}");
     lab.write("cloud.json", "{}");
     works(lab, "notification test gone");
     until("the notices that waited", || lab.read("got-gone").contains("alert.cleared"));

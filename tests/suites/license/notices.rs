@@ -23,6 +23,7 @@ pub fn receiver(name: &str) -> Receiver {
         report_every,
         delivered: 0,
         reported: Millis(0),
+        progress: ChannelProgress::default(),
     }
 }
 
@@ -117,6 +118,27 @@ fn a_notice_waits_for_each_receiver_until_it_is_delivered() {
     server.state = State::from_records(server.state.records());
     server.run(Command::ClearAlert { key: key(1) });
     assert_eq!(["down", "ops", "new"].map(|name| waiting(&server, name)), [&[1, 2, 3, 4][..], &[3, 4], &[4]]);
+}
+
+#[test]
+fn a_channel_keeps_its_progress_through_an_edit_and_a_restart() {
+    let mut server = server([receiver("ops")]);
+    server.run(Command::UseDataVersion { version: DATA_VERSION });
+    for node in 1..=3 {
+        server.run(raise(node, Severity::Major));
+    }
+    let progress = ChannelProgress { ahead: [2].into(), incidents: Some([7].into()) };
+    for (error, expected) in [("no answer", &[1, 2, 3][..]), ("", &[1, 3])] {
+        let delivery = DeliveryAttempt { receiver: "ops".into(), error: error.into(), ..DeliveryAttempt::default() };
+        let options = CommandOptions { progress: Some(Box::new(progress.clone())), ..CommandOptions::default() };
+        let command = server.state.command_with(Command::NoteDelivery { delivery, sent: Sent::Notice(0) }, options);
+        assert_eq!(command.data_version(), 12);
+        server.run(command);
+        assert_eq!(waiting(&server, "ops"), expected);
+    }
+    server.run(Command::SetReceiver { receiver: receiver("ops") });
+    server.state = State::from_records(server.state.records());
+    assert_eq!(server.state.receiver("ops").unwrap().progress, progress);
 }
 
 #[test]

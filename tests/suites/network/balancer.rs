@@ -28,7 +28,7 @@ fn products_follow_the_active_node_through_the_balancer_from_deployment_to_teard
     let certificate = cluster.json(PRIMARY, &["cert", "show"]).to_string();
     assert!(certificate.contains(ALIAS), "{certificate}");
     // The standby passes the call on, by the name of the active node.
-    let token = cluster.run(SECONDARY, &["token", "create", "--account", "TEST-1"]);
+    let token = cluster.run(SECONDARY, &["token", "create", "--account", "TEST-1", "-o", "json"]);
     assert!(token.contains(&format!("https://{FQDN}/")), "{token}");
     cluster.register_at("router-1", FQDN);
     cluster.register_at("router-2", ALIAS);

@@ -104,8 +104,9 @@ fn it_continues_after_any_failure_and_leaves_no_duplicates() {
     assert_eq!(site.records(PRIMARY), [1, 1, 1]);
 
     site.run(PRIMARY, &format!("licraft token revoke {} --yes", first["tokenId"]));
-    let renewed = site.json(PRIMARY, &format!("LICRAFT_INVITATION={new_invitation} licraft connect"));
-    assert_ne!(renewed["connection"], first["connection"]);
+    let repeated = site.json(PRIMARY, &format!("LICRAFT_INVITATION={new_invitation} licraft connect"));
+    assert!(repeated["connection"].is_null(), "{repeated}");
+    let renewed = site.json(PRIMARY, "licraft token create");
 
     let second = site.connect(PRIMARY, &other_invitation);
     assert_eq!((&second["vendor"]["name"], &second["account"]["name"]), (&"Acme 2".into(), &"Corp - Acme 2".into()));

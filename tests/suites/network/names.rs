@@ -137,7 +137,7 @@ fn a_stand_alone_server_has_names_with_their_ports_also_after_a_restore() {
     cluster.enter(SECONDARY, "");
     cluster.run(SECONDARY, &["backup", "restore", &file, "--passphrase-file", &secret]);
     cluster.status(SECONDARY, "the name", |s| s["cluster"] == "standalone" && s["names"] == json!([name]));
-    let token = cluster.run(SECONDARY, &["token", "create", "--account", "TEST-1"]);
+    let token = cluster.run(SECONDARY, &["token", "create", "--account", "TEST-1", "-o", "json"]);
     assert!(token.contains(&format!("https://{name}/")), "{token}");
 }
 

@@ -783,6 +783,7 @@ async fn hostile_texts_are_shown_as_texts_on_every_page() {
         report_every,
         delivered: 0,
         reported,
+        progress: license::ChannelProgress::default(),
     };
     gui.done(Command::SetReceiver { receiver });
     let delivery = DeliveryAttempt { receiver: named.clone(), id, subject, error, ..DeliveryAttempt::default() };

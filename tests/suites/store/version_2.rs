@@ -136,6 +136,7 @@ impl Server {
             report_every: "weekly".into(),
             delivered: 0,
             reported: Millis(0),
+            progress: license::ChannelProgress::default(),
         };
         let (id, subject, error) = ("7".into(), "Subject".into(), self.pick(&["", "refused"]).into());
         let delivery = DeliveryAttempt { receiver: name.clone(), id, subject, error, ..DeliveryAttempt::default() };

@@ -2,6 +2,7 @@
 //! is the secret of its receiver, whose own address is `slack://HOST` or `teams://HOST`.
 
 use super::{WrongValue, mail, wrong};
+use crate::login;
 use std::collections::BTreeMap;
 use url::{Position, Url, form_urlencoded};
 
@@ -26,9 +27,14 @@ pub fn takes_reports(address: &str) -> bool {
     !address.starts_with("syslog") && !address.starts_with("pagerduty")
 }
 
-/// Hides the path of a signed webhook that leads to one of the services.
+/// Hides the path of a signed webhook that leads to one of the services, and a login that an older release has stored.
 #[must_use]
 pub fn shown(address: &str) -> String {
+    let (server, mut options) = options(address);
+    if let Some(url) = options.get_mut("token-url").filter(|url| login::is_in(url)) {
+        *url = login::removed(url).replacen("://", "://…@", 1);
+        return with_options(server, &options);
+    }
     match Url::parse(address) {
         Ok(url) if service(&url).is_some() => format!("{}/…", &url[..Position::BeforePath]),
         _ => address.to_owned(),
@@ -77,6 +83,10 @@ pub fn entered(address: &str, secret: &str) -> Result<(String, String), WrongVal
             Ok((format!("{scheme}://{}", crate::host(&of_chat(&whole)?)), whole))
         }
         "pagerduty" => Ok((format!("pagerduty://{}", url.authority()), secret.trim().to_owned())),
+        "smtp" | "smtps" | "smtp+plain" if options(address).1.get("token-url").is_some_and(|url| login::is_in(url)) => {
+            let why = "`token-url` must not contain a login, because it is shown; use `client-id` and --secret-file";
+            Err(wrong("url", why))
+        }
         "smtp" | "smtps" | "smtp+plain" => {
             match options(address).1.keys().find(|name| !mail::OPTIONS.contains(&name.as_str())) {
                 Some(name) => Err(wrong("url", format!("`{name}` is not one of {}", mail::OPTIONS.join(", ")))),
@@ -100,6 +110,8 @@ pub(super) fn of_chat(secret: &str) -> Result<Url, WrongValue> {
 pub enum Audience {
     /// They want to hear of a cause once.
     People,
+    /// People too, behind a service that keeps an incident open from a raised alert to its end.
+    Incidents,
     /// It must learn of each alert, but takes several in one message.
     Program,
     /// It has a line for each alert.
@@ -111,6 +123,7 @@ pub fn audience(url: &str) -> Audience {
     match Url::parse(url).as_ref().map(Url::scheme) {
         Ok("syslog" | "syslog+tcp" | "syslog+udp") => Audience::Log,
         Ok("http" | "https") => Audience::Program,
+        Ok("pagerduty") => Audience::Incidents,
         _ => Audience::People,
     }
 }

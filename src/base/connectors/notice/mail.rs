@@ -1,6 +1,6 @@
 //! A notice by SMTP, with a password, with OAuth 2, or without a login.
 
-use super::{Message, Pause, WrongValue, address, wrong};
+use super::{Message, Pause, PauseScope, WrongValue, address, wrong};
 use crate::{Outgoing, host, within};
 use anyhow::{Context as _, Result, bail, ensure};
 use lettre::message::{Attachment, Mailbox, Mailboxes, MultiPart, SinglePart};
@@ -24,11 +24,11 @@ const MICROSOFT_SCOPE: &str = "https://outlook.office365.com/.default";
 const COMMAND: Duration = Duration::from_secs(5 * 60);
 const CONTENT: Duration = Duration::from_secs((3 + 10) * 60);
 /// RFC 5321, 4.5.4.1. A server that has not confirmed a mail may still deliver it.
-const AFTER_SILENCE: Duration = Duration::from_secs(30 * 60);
+const AFTER_SILENCE: (Duration, PauseScope) = (Duration::from_secs(30 * 60), PauseScope::Message);
 /// Longer than the half hour in which directories usually count wrong passwords.
-const AFTER_REFUSAL: Duration = Duration::from_secs(60 * 60);
+const AFTER_REFUSAL: (Duration, PauseScope) = (Duration::from_secs(60 * 60), PauseScope::Channel);
 /// After a login that the server could not check, or that was one too many.
-const AFTER_DEFERRAL: Duration = Duration::from_secs(10 * 60);
+const AFTER_DEFERRAL: (Duration, PauseScope) = (Duration::from_secs(10 * 60), PauseScope::Backlog);
 const FAREWELL: Duration = Duration::from_secs(2);
 
 pub struct Mail<'a> {
@@ -67,9 +67,9 @@ fn with_commas(recipients: &str) -> String {
     recipients.split(separates).map(str::trim).filter(|one| !one.is_empty()).collect::<Vec<_>>().join(", ")
 }
 
-fn pause(time: Duration, what: &str, cause: &str) -> anyhow::Error {
+fn pause((time, scope): (Duration, PauseScope), what: &str, cause: &str) -> anyhow::Error {
     let minutes = time.as_secs() / 60;
-    Pause { time, why: format!("{what} (next attempt in {minutes} minutes, or after a change): {cause}") }.into()
+    Pause { time, scope, why: format!("{what} (next attempt in {minutes} minutes, or after a change): {cause}") }.into()
 }
 
 impl<'a> Mail<'a> {

@@ -6,7 +6,7 @@ mod retry;
 mod syslog;
 mod webhook;
 
-pub use retry::{Backoff, Pause};
+pub use retry::{Backoff, Pause, PauseScope};
 pub use syslog::client_certificate;
 pub use webhook::{new_secret, post_signed};
 
@@ -44,9 +44,6 @@ pub struct Message {
     /// The alerts that the message is about, which have one cause. The first one has its `kind` and `source`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub alerts: Vec<MessageAlert>,
-    /// For cleared alerts, the message about the open ones with the same cause.
-    #[serde(skip)]
-    pub still_open: Option<Box<Self>>,
 }
 
 /// An alert in a [`Message`].
@@ -88,7 +85,11 @@ impl<'a> Target<'a> {
                                teams://, pagerduty://, syslog://, syslog+tcp:// or syslog+udp://, and name a host";
         let url = Url::parse(&receiver.url).ok().filter(Url::has_host).ok_or_else(|| wrong("url", SCHEMES))?;
         if !url.username().is_empty() || url.password().is_some() {
-            return Err(wrong("url", "the address must not contain a login, because it is shown"));
+            let instead = match url.scheme() {
+                "smtp" | "smtps" | "smtp+plain" => "give it with --user and --secret-file",
+                _ => "a channel is authenticated by its secret, which you give with --secret-file",
+            };
+            return Err(wrong("url", format!("the address must not contain a login, because it is shown; {instead}")));
         }
         if !receiver.report.is_empty() && !address::takes_reports(url.as_str()) {
             return Err(wrong("report", "a report cannot be sent to syslog or PagerDuty"));

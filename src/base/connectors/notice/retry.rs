@@ -7,7 +7,19 @@ use std::time::Duration;
 #[error("{why}")]
 pub struct Pause {
     pub time: Duration,
+    pub scope: PauseScope,
     pub(super) why: String,
+}
+
+/// What waits during a [`Pause`], beside retries, reports and the ends of alerts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PauseScope {
+    /// Nothing else, because only this message has a problem.
+    Message,
+    /// If the message was a raised alert, also the alerts that waited with it. A newer alert is attempted.
+    Backlog,
+    /// All alerts, because an attempt cannot succeed, and may lock the account.
+    Channel,
 }
 
 impl Pause {
@@ -22,7 +34,7 @@ impl Pause {
 }
 
 /// The delay between attempts. It starts at one second, and doubles with each failure.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Backoff {
     failures: u32,
 }

@@ -1,6 +1,6 @@
 //! A notice as a POST with JSON: signed as in Standard Webhooks, or as Slack, Teams and PagerDuty want it.
 
-use super::{Message, Pause, WrongValue, address, wrong};
+use super::{Message, Pause, PauseScope, WrongValue, address, wrong};
 use crate::Outgoing;
 use crate::outgoing::Http;
 use anyhow::{Result, anyhow};
@@ -86,23 +86,13 @@ impl<'a> Webhook<'a> {
             Format::Slack => post(&http, request().json(&slack(message))).await,
             Format::Teams => post(&http, request().json(&teams(message))).await,
             Format::PagerDuty { key } => {
-                let event = |message: &Message, action: &str, kind: &str, source: &str| {
-                    post(&http, request().json(&pagerduty(message, key, action, kind, source)))
-                };
+                let event = |action: &str| post(&http, request().json(&pagerduty(message, key, action)));
                 // A test does both, so that it leaves no incident open.
                 if message.r#type != "alert.cleared" {
-                    event(message, "trigger", &message.kind, &message.source).await?;
-                }
-                // The incident of the cause may be among those that are resolved.
-                if let Some(open) = &message.still_open {
-                    event(open, "trigger", &open.kind, &open.source).await?;
+                    event("trigger").await?;
                 }
                 if message.r#type != "alert.raised" {
-                    event(message, "resolve", &message.kind, &message.source).await?;
-                    // Each of the others has an incident if it was raised alone.
-                    for alert in message.alerts.iter().skip(1) {
-                        event(message, "resolve", &alert.kind, &alert.source).await?;
-                    }
+                    event("resolve").await?;
                 }
                 Ok(())
             }
@@ -132,11 +122,11 @@ async fn post(http: &Http, request: RequestBuilder) -> Result<()> {
         (status, _) if status.is_success() => Ok(()),
         (StatusCode::GONE, _) => {
             let why = format!("{why}; nothing more is sent until its address changes or a test succeeds");
-            Err(Pause { time: Pause::FOREVER, why }.into())
+            Err(Pause { time: Pause::FOREVER, scope: PauseScope::Channel, why }.into())
         }
         (_, Some(seconds)) => {
             let why = format!("{why}, and asked for a pause of {seconds} seconds");
-            Err(Pause { time: Duration::from_secs(seconds), why }.into())
+            Err(Pause { time: Duration::from_secs(seconds), scope: PauseScope::Backlog, why }.into())
         }
         _ => Err(anyhow!(why)),
     }
@@ -187,8 +177,8 @@ fn teams(Message { server, subject, text, link, .. }: &Message) -> Value {
 }
 
 /// Events API v2. An alert and its end have the same `dedup_key`.
-fn pagerduty(message: &Message, key: &str, action: &str, kind: &str, source: &str) -> Value {
-    let Message { id, server, server_uid, subject, text, timestamp, link, .. } = message;
+fn pagerduty(message: &Message, key: &str, action: &str) -> Value {
+    let Message { id, server, server_uid, kind, source, subject, text, timestamp, link, .. } = message;
     let severity = match message.severity {
         "major" => "error",
         "minor" => "warning",

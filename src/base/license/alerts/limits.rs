@@ -8,5 +8,7 @@ pub const MAX_PAST_ALERTS: u64 = 1_000;
 pub const MAX_RECEIVERS: usize = 32;
 /// So many notices wait for a receiver that is down.
 pub const MAX_NOTICES: u64 = 10_000;
+/// The open incidents that a channel remembers. With them, its record stays below 128 KiB.
+pub const MAX_INCIDENTS: usize = 5_000;
 /// The length of the delivery log.
 pub const MAX_DELIVERIES: u64 = 1_000;

@@ -10,8 +10,8 @@ mod records;
 pub mod warning;
 
 pub use kinds::AlertKind;
-pub use limits::{MAX_DELIVERIES, MAX_NOTICES, MAX_PAST_ALERTS, MAX_RAISED_ALERTS, MAX_RECEIVERS};
-pub use notices::{DeliveryAttempt, Notice, Receiver, Sent};
+pub use limits::{MAX_DELIVERIES, MAX_INCIDENTS, MAX_NOTICES, MAX_PAST_ALERTS, MAX_RAISED_ALERTS, MAX_RECEIVERS};
+pub use notices::{ChannelProgress, DeliveryAttempt, Notice, Receiver, Sent};
 pub use records::{Acknowledgement, Alert, AlertKey, PastAlert};
 
 use crate::state::State;

@@ -6,6 +6,7 @@ use crate::history::Severity;
 use crate::secrets::Sealed;
 use crate::state::State;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 
 /// Where notices go, and which ones.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -26,15 +27,32 @@ pub struct Receiver {
     /// The name of a report that is sent regularly, and how often. Can be empty.
     pub report: String,
     pub report_every: String,
-    /// The number of the last delivered notice.
+    /// Up to this number, all notices are delivered.
     pub delivered: u64,
     /// When the last report was delivered.
     pub reported: Millis,
+    pub progress: ChannelProgress,
+}
+
+/// What the next active node must know of a channel's deliveries, beside [`Receiver::delivered`].
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ChannelProgress {
+    /// The notices that were delivered while an earlier one still waited.
+    pub ahead: BTreeSet<u64>,
+    /// The incidents that are open at a service such as PagerDuty, each as a hash of its alert's key. `None` if they
+    /// are not known, as before data version 12.
+    pub incidents: Option<BTreeSet<u64>>,
 }
 
 impl Receiver {
     /// The purpose for which [`Self::secret`] is encrypted.
     pub const CONTEXT: &str = "receiver secret";
+
+    /// Whether the notice with this number needs no more sending.
+    #[must_use]
+    pub fn is_done_with(&self, seq: u64) -> bool {
+        seq <= self.delivered || self.progress.ahead.contains(&seq)
+    }
 
     #[must_use]
     pub fn wants(&self, alert: &Alert) -> bool {
@@ -91,7 +109,13 @@ impl State {
     /// The notices that wait for a receiver, oldest first.
     pub fn waiting<'a>(&'a self, receiver: &'a Receiver) -> impl Iterator<Item = &'a Notice> + Send {
         let newer = self.notices.range(receiver.delivered.saturating_add(1)..).map(|(_, notice)| &**notice);
-        newer.filter(|notice| receiver.wants(&notice.alert))
+        newer.filter(|notice| receiver.wants(&notice.alert) && !receiver.is_done_with(notice.seq))
+    }
+
+    /// Whether all nodes store a [`ChannelProgress`].
+    #[must_use]
+    pub fn has_channel_progress(&self) -> bool {
+        self.data_version() >= 12
     }
 
     /// Newest first.

@@ -1,6 +1,7 @@
 //! The options that are stored beside a command.
 
 use super::Command;
+use crate::alerts::ChannelProgress;
 use crate::basics::{Digest32, GroupId};
 use crate::frozen::wrappers;
 use crate::messages::{AlertValues, EventValues};
@@ -61,6 +62,8 @@ pub struct CommandOptions {
     pub expected: Vec<Record>,
     /// For [`Command::SetVendor`] without a root: see [`crate::Vendor::awaited_root`].
     pub root_hash: Option<Digest32>,
+    /// For [`Command::NoteDelivery`]: the channel's progress after a success.
+    pub progress: Option<Box<ChannelProgress>>,
 }
 
 /// What leads from a replaced cluster CA to the new one.

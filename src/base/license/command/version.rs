@@ -21,6 +21,7 @@ impl Command {
             #[cfg(feature = "next")]
             Self::NoteUser { .. } => 13,
             Self::NoteUsedHosts { .. } | Self::NoteInterruption { .. } | Self::KeepAttestation { .. } => 11,
+            Self::WithOptions { options, command } if options.progress.is_some() => command.data_version().max(12),
             Self::WithOptions { options, command } => {
                 options.first_request.iter().chain([command]).map(|command| command.data_version()).fold(11, u64::max)
             }

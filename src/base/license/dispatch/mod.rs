@@ -268,7 +268,9 @@ impl<'a> Apply<'a> {
             Command::EndCluster { node_id } => self.end_cluster(*node_id),
             Command::SetReceiver { receiver } => self.set_receiver(receiver),
             Command::DeleteReceiver { name } => self.delete_receiver(name),
-            Command::NoteDelivery { delivery, sent } => self.note_delivery(delivery, *sent),
+            Command::NoteDelivery { delivery, sent } => {
+                self.note_delivery(delivery, *sent, options.progress.as_deref())
+            }
             Command::AdmitUser { user } => self.admit_user(user),
             Command::SkipIds { ids } => self.skip_ids(*ids),
             Command::WithOptions { .. }

@@ -11,6 +11,7 @@ mod apply;
 mod edits;
 mod eraser;
 mod limits;
+mod masking;
 mod records;
 mod strings;
 mod traces;

@@ -1,65 +1,163 @@
 //! Makes one message of the waiting notices that have one cause.
 
+use super::incidents::Incidents;
 use super::notices::{message, message_id};
+use super::retries::{Candidate, Lane, Retries, lane_of};
 use connectors::notice::address::{self, Audience};
 use connectors::notice::{Message, MessageAlert};
-use license::{AlertCause, AlertCauses, AlertGroup, AlertValues, AlertView, Notice, Receiver, State};
+use license::{AlertCause, AlertCauses, AlertGroup, AlertValues, AlertView, ChannelProgress, Notice, Receiver, State};
 use reports::Scope;
 use std::collections::BTreeSet;
 
-/// The waiting notices among which one message finds its alerts.
-const LOOK_AHEAD: usize = 500;
+/// The most alerts in one message.
+const MAX_MEMBERS: usize = 500;
 
-/// The next message about alerts for a channel.
+/// The next message about alerts for a channel. It takes one request, so a retry repeats nothing that has arrived.
 pub(super) struct Batch {
     pub message: Message,
-    /// The notices that it contains.
+    /// The notices that have failed if it fails, and the lane of their retries.
     pub notices: Vec<u64>,
-    /// Up to this notice, nothing waits after the delivery.
-    pub complete_up_to: u64,
-    /// The channel was told the same cause, so the message is only logged.
-    pub is_known: bool,
+    pub lane: Lane,
+    /// It is the first attempt to tell of a raised alert.
+    pub is_new: bool,
+    pub is_retry: bool,
+    /// Why the message is only logged.
+    pub needless: Option<&'static str>,
+    /// The channel's [`Receiver::delivered`] and its progress after the delivery.
+    pub delivered: u64,
+    pub progress: ChannelProgress,
 }
 
-/// `sent` has the notices that went out ahead of their turn, together with an earlier one.
-pub(super) fn next(state: &State, receiver: &Receiver, sent: &BTreeSet<u64>) -> Option<Batch> {
-    let waiting = Vec::from_iter(state.waiting(receiver).filter(|notice| !sent.contains(&notice.seq)).take(LOOK_AHEAD));
-    let first = *waiting.first()?;
+/// A message, and what its delivery settles.
+struct Draft<'a> {
+    message: Message,
+    settled: Vec<&'a Candidate<'a>>,
+    needless: Option<&'static str>,
+}
+
+/// Waiting notices that were all raised or all cleared, with one cause.
+struct Members<'a> {
+    state: &'a State,
+    receiver: &'a Receiver,
+    causes: AlertCauses<'a>,
+    cause: AlertCause,
+    /// The oldest is first.
+    members: Vec<&'a Candidate<'a>>,
+}
+
+/// `None` if nothing is due. `held` is the channel's pause.
+pub(super) fn next(state: &State, receiver: &Receiver, retries: &Retries, held: Option<u64>) -> Option<Batch> {
+    let waiting = Vec::from_iter(state.waiting(receiver));
+    let candidates = retries.candidates(&waiting, held);
+    let first = candidates.iter().find(|candidate| candidate.is_due)?;
+    let audience = address::audience(&receiver.url);
     let causes =
         AlertCauses::among(state, waiting.iter().map(|notice| state.notice_view(notice)).chain(state.alert_views()));
-    let cause = causes.of(state.notice_view(first));
-    let audience = address::audience(&receiver.url);
-    let mut members = Vec::new();
-    let mut seen = BTreeSet::new();
-    for notice in waiting.iter().take(if audience == Audience::Log { 1 } else { LOOK_AHEAD }) {
-        // The notices of one alert keep their order, so that the last one tells its state.
-        let is_next = seen.insert(&notice.alert.key);
-        if is_next && notice.cleared == first.cleared && causes.of(state.notice_view(notice)) == cause {
-            members.push(*notice);
-        }
-    }
-    let notices = Vec::from_iter(members.iter().map(|notice| notice.seq));
-    let is_done = |seq: &u64| sent.contains(seq) || notices.contains(seq);
-    let complete_up_to = state.waiting(receiver).map(|notice| notice.seq).take_while(is_done).last()?;
+    let cause = causes.of(state.notice_view(first.notice));
+    // A retry keeps its members, because a receiver recognizes it by its ID.
+    let belongs = |other: &&Candidate<'_>| {
+        let is_alike = (other.notice.cleared, other.failure) == (first.notice.cleared, first.failure);
+        is_alike && other.notice.seq != first.notice.seq && causes.of(state.notice_view(other.notice)) == cause
+    };
+    let most = if audience == Audience::Log { 1 } else { MAX_MEMBERS };
+    let mut members = Vec::from_iter(std::iter::once(first).chain(candidates.iter().filter(belongs)).take(most));
+    members.sort_by_key(|member| member.notice.seq);
+    let notices = members.iter().map(|member| member.notice.seq).collect();
 
-    let group = AlertGroup::new(cause.clone(), members.iter().map(|notice| state.notice_view(notice)).collect());
-    let mut message = of_group(state, first, &group);
-    let is_related = |view: &AlertView<'_>| receiver.wants(view) && causes.of(*view) == cause;
-    let is_shared = !matches!(cause, AlertCause::Single(_));
-    if first.cleared && is_shared {
-        let open = Vec::from_iter(state.alert_views().filter(is_related));
-        if !open.is_empty() {
-            let rest =
-                of_group(state, &Notice { cleared: false, ..first.clone() }, &AlertGroup::new(cause.clone(), open));
-            message.text += &format!("\nStill open: {}", rest.subject);
-            message.still_open = Some(Box::new(rest));
-        }
+    let members = Members { state, receiver, causes, cause, members };
+    let mut progress = receiver.progress.clone();
+    let Draft { message, settled, needless } = if audience == Audience::Incidents {
+        let mut incidents = Incidents::of(state, receiver, &waiting);
+        let draft = members.for_incidents(&mut incidents, &waiting);
+        progress.incidents = incidents.stored();
+        draft
+    } else {
+        members.draft(audience == Audience::People)
+    };
+    for member in settled {
+        progress.ahead.extend(member.replaced.iter().chain([&member.notice.seq]));
     }
-    // An alert that is sent again has become worse.
-    let are_new = members.iter().all(|notice| !notice.cleared && notice.at == notice.alert.raised);
-    let is_known =
-        audience == Audience::People && is_shared && are_new && was_told(state, receiver, &group, is_related);
-    Some(Batch { message, notices, complete_up_to, is_known })
+    let delivered = match waiting.iter().find(|notice| !progress.ahead.contains(&notice.seq)) {
+        Some(next) => next.seq - 1,
+        None => *progress.ahead.last()?,
+    };
+    progress.ahead.retain(|seq| *seq > delivered);
+    let lane = lane_of(first.notice);
+    let is_new = matches!(first.lane, Lane::New(_));
+    Some(Batch { message, notices, lane, is_new, is_retry: first.failure.is_some(), needless, delivered, progress })
+}
+
+impl<'a> Members<'a> {
+    fn first(&self) -> &'a Notice {
+        self.members[0].notice
+    }
+
+    fn group_of(&self, members: &[&'a Candidate<'a>]) -> AlertGroup<'a> {
+        AlertGroup::new(self.cause.clone(), members.iter().map(|one| self.state.notice_view(one.notice)).collect())
+    }
+
+    fn is_related(&self, view: &AlertView<'_>) -> bool {
+        let is_shared = !matches!(self.cause, AlertCause::Single(_));
+        is_shared && self.receiver.wants(view) && self.causes.of(*view) == self.cause
+    }
+
+    /// The open alerts with this cause, and the message that raises them.
+    fn still_open(&self) -> Option<(AlertGroup<'a>, Message)> {
+        let open = Vec::from_iter(self.state.alert_views().filter(|view| self.is_related(view)));
+        if open.is_empty() {
+            return None;
+        }
+        let group = AlertGroup::new(self.cause.clone(), open);
+        let message = of_group(self.state, &Notice { cleared: false, ..self.first().clone() }, &group);
+        Some((group, message))
+    }
+
+    /// One message about all members.
+    fn draft(&self, is_for_people: bool) -> Draft<'a> {
+        let group = self.group_of(&self.members);
+        let mut message = of_group(self.state, self.first(), &group);
+        if self.first().cleared
+            && let Some((_, rest)) = self.still_open()
+        {
+            message.text += &format!("\nStill open: {}", rest.subject);
+        }
+        // An alert that is sent again has become worse.
+        let are_new = self.members.iter().all(|one| !one.notice.cleared && one.notice.at == one.notice.alert.raised);
+        let is_known =
+            is_for_people && are_new && was_told(self.state, self.receiver, &group, |view| self.is_related(view));
+        Draft { message, settled: self.members.clone(), needless: is_known.then_some("the cause was reported before") }
+    }
+
+    /// A message that triggers or resolves at most one incident, which it enters in `incidents`.
+    fn for_incidents(&self, incidents: &mut Incidents, waiting: &[&Notice]) -> Draft<'a> {
+        if !self.first().cleared {
+            let draft = self.draft(true);
+            if draft.needless.is_none() {
+                incidents.trigger(&self.group_of(&self.members).lead().key);
+            }
+            return draft;
+        }
+        let has_incident = |member: &Candidate<'_>| incidents.has(&member.notice.alert.key);
+        let Some(ended) = self.members.iter().copied().find(|member| has_incident(member)) else {
+            return Draft { needless: Some("it has no incident of its own"), ..self.draft(true) };
+        };
+        // The rest of the cause needs an incident before this one ends, unless it has one or is about to get one.
+        let pending = BTreeSet::from_iter(waiting.iter().map(|notice| &notice.alert.key));
+        if let Some((rest, mut message)) = self.still_open()
+            && !rest.members.iter().any(|view| incidents.has(&view.key) || pending.contains(&view.key))
+        {
+            incidents.trigger(&rest.lead().key);
+            message.id += "-open";
+            return Draft { message, settled: Vec::new(), needless: None };
+        }
+        let mut settled = self.members.clone();
+        settled.retain(|member| member.notice.seq == ended.notice.seq || !has_incident(member));
+        let key = &ended.notice.alert.key;
+        incidents.resolve(key);
+        let message = of_group(self.state, self.first(), &self.group_of(&settled));
+        let message = Message { kind: key.kind.to_string(), source: key.source.clone(), ..message };
+        Draft { message, settled, needless: None }
+    }
 }
 
 /// Whether a channel has received a related alert of the same kind and severity that nobody has acknowledged yet.
@@ -82,8 +180,8 @@ fn was_told(
             .deliveries()
             .any(|delivery| delivery.receiver == receiver.name && delivery.id == id && delivery.error.is_empty())
     };
-    let from_the_start = Receiver { delivered: 0, ..receiver.clone() };
-    let earlier = state.waiting(&from_the_start).take_while(|notice| notice.seq <= receiver.delivered);
+    let from_the_start = Receiver { delivered: 0, progress: ChannelProgress::default(), ..receiver.clone() };
+    let earlier = state.waiting(&from_the_start).filter(|notice| receiver.is_done_with(notice.seq));
     earlier.filter(is_alike).any(has_arrived)
 }
 

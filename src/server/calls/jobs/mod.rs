@@ -7,8 +7,11 @@ mod backups;
 mod bypasses;
 mod deadlines;
 pub(crate) mod denials;
+mod incidents;
+mod logins;
 mod needs;
 pub(crate) mod notices;
+mod retries;
 mod thresholds;
 
 pub(crate) use backup_keys::keys_id;
@@ -28,6 +31,7 @@ impl Service {
     pub async fn run_jobs(self) {
         tokio::join!(
             self.send_notices(),
+            self.move_logins(),
             self.watch_thresholds(),
             self.watch_denials(),
             self.summarize_needs(),

@@ -2,19 +2,22 @@
 //! after it has succeeded, so a failover can repeat a notice, but not lose it.
 
 use super::alert_notices::{self, Batch};
+pub(crate) use super::retries::Pauses;
+use super::retries::{Lane, Retries};
 use crate::service::Service;
 use crate::settings::{number, value};
 use connectors::notice::{Backoff, Message, Pause, Target};
 use connectors::outgoing::explain;
 use license::{
-    AlertKind, AlertValues, Command, DeliveryAttempt, Millis, NewAlert, Notice, Receiver, Sent, Severity, State, Text,
+    AlertKind, AlertValues, ChannelProgress, Command, CommandOptions, DeliveryAttempt, Millis, NewAlert, Notice,
+    Receiver, Sent, Severity, State, Text,
 };
 use listing::Lists;
 use net::AdminError;
 use reports::{Report, Scope};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use tokio::task::JoinHandle;
 
 /// How often a report can be sent.
@@ -30,19 +33,6 @@ const TEST_PATIENCE: Duration = Duration::from_secs(20);
 const LONG_PAUSE: Duration = Duration::from_secs(600);
 
 type Delivered = Result<DeliveryAttempt, AdminError>;
-
-/// The receivers that must be left alone: as they were at that time, since when, and for how long.
-#[derive(Default)]
-pub(crate) struct Pauses(parking_lot::Mutex<BTreeMap<String, (Receiver, Instant, Duration)>>);
-
-impl Pauses {
-    fn holds(&self, receiver: &Receiver) -> bool {
-        self.0.lock().get(&receiver.name).is_some_and(|(old, since, time)| {
-            let same = (&old.url, &old.from, &old.user) == (&receiver.url, &receiver.from, &receiver.user);
-            same && old.secret == receiver.secret && since.elapsed() < *time
-        })
-    }
-}
 
 /// The first day (UTC) of the period that contains `at`. A week begins on Monday.
 pub fn period(every: &str, at: Millis) -> String {
@@ -103,6 +93,15 @@ fn delayed(state: &State, now: Millis) -> Vec<NewAlert> {
     state.receivers().filter(behind).map(alert).collect()
 }
 
+/// Logs a failure.
+fn has_arrived(name: &str, result: Delivered) -> bool {
+    let (Ok(DeliveryAttempt { error, .. }) | Err(AdminError { message: error, .. })) = result;
+    if !error.is_empty() {
+        tracing::warn!(receiver = name, error, "a notification was not delivered and will be retried");
+    }
+    error.is_empty()
+}
+
 const REFUSED_FOR: &str = " (refused for ";
 
 /// The recipients who did not get a mail that others got, from the subject of its delivery.
@@ -117,7 +116,7 @@ impl Service {
         loop {
             self.next_turn().await;
             tasks.retain(|_, task| !task.is_finished());
-            self.pauses.0.lock().retain(|name, _| self.state().receiver(name).is_some());
+            self.pauses.retain(|name| self.state().receiver(name).is_some());
             for Receiver { name, .. } in self.state().receivers() {
                 let alerts = || tokio::spawn(self.clone().send_alerts(name.clone()));
                 tasks.entry((name.clone(), Queue::Alerts)).or_insert_with(alerts);
@@ -129,31 +128,65 @@ impl Service {
         }
     }
 
-    /// A channel that may get messages now, with the present state.
-    fn ready_receiver(&self, name: &str) -> Option<(Arc<State>, Receiver)> {
+    /// A channel with the present state, if this node is active.
+    fn channel(&self, name: &str) -> Option<(Arc<State>, Receiver)> {
         let state = self.state();
         let receiver = state.receiver(name)?.clone();
-        (self.is_active() && !self.pauses.holds(&receiver)).then_some((state, receiver))
+        self.is_active().then_some((state, receiver))
     }
 
-    /// Sends in order, until nothing waits.
+    /// Sends until nothing waits.
     async fn send_alerts(self, name: String) {
-        let mut backoff = Backoff::default();
-        let mut sent = BTreeSet::new();
-        while let Some((state, receiver)) = self.ready_receiver(&name) {
-            sent.retain(|seq| *seq > receiver.delivered);
-            let ahead = sent.clone();
-            let find = move || Some((alert_notices::next(&state, &receiver, &ahead)?, receiver));
-            // A panic has been logged.
-            let Ok(Some((batch, receiver))) = tokio::task::spawn_blocking(find).await else { return };
-            let Batch { message, notices, complete_up_to, is_known } = batch;
-            let done = Sent::Notice(complete_up_to);
-            let delivered = match is_known {
-                true => Some(self.log_unsent(&receiver, message, done).await),
-                false => self.deliver_unless_moved(&receiver, message, done).await,
+        let mut retries = Retries::default();
+        // Until an upgrade is finished, only this task knows the progress, so it stays.
+        let mut unstored: Option<ChannelProgress> = None;
+        while let Some((state, mut receiver)) = self.channel(&name) {
+            if let Some(progress) = &unstored {
+                receiver.progress.clone_from(progress);
+            }
+            let Some(oldest) = state.waiting(&receiver).next().map(|notice| notice.seq) else {
+                if unstored.is_none() {
+                    return;
+                }
+                drop(state);
+                tokio::time::sleep(super::LOOK).await;
+                continue;
             };
-            if self.has_arrived(&name, delivered, &mut backoff).await {
-                sent.extend(notices);
+            let newest = state.waiting(&receiver).last().map_or(oldest, |notice| notice.seq);
+            retries.keep_from(oldest);
+            let is_stored = state.has_channel_progress();
+            let held = self.pauses.held_alerts(&receiver);
+            let failures = retries.clone();
+            let find = move || (alert_notices::next(&state, &receiver, &failures, held), receiver);
+            // A panic has been logged.
+            let Ok((batch, receiver)) = tokio::task::spawn_blocking(find).await else { return };
+            let Some(Batch { message, notices, lane, is_new, is_retry, needless, delivered, progress }) = batch else {
+                tokio::time::sleep(super::LOOK).await;
+                continue;
+            };
+            let sent = Sent::Notice(delivered);
+            let stored = is_stored.then_some(&progress);
+            let result = match needless {
+                Some(why) => self.log_unsent(&receiver, message, why, sent, stored).await,
+                None => tokio::select! {
+                    result = self.deliver(&receiver, message, sent, stored) => result,
+                    () = self.until_moved(&receiver) => continue,
+                    // A silent server can take minutes to fail.
+                    () = self.until_raised(&receiver, newest), if is_retry => continue,
+                },
+            };
+            if has_arrived(&name, result) {
+                retries.succeeded(lane);
+                unstored = (!is_stored).then_some(progress);
+                continue;
+            }
+            retries.failed(lane, &notices, self.longest_backoff());
+            if lane != Lane::Cleared {
+                self.pauses.note_backlog(&name, newest);
+            }
+            // New alerts have no backoff, and thousands may wait for a channel that is down.
+            if is_new {
+                tokio::time::sleep(super::LOOK).await;
             }
         }
     }
@@ -163,7 +196,10 @@ impl Service {
         loop {
             // The reports of all channels are due at the same moment.
             let mut turn = Some(self.reporting.lock().await);
-            let Some((state, receiver)) = self.ready_receiver(&name) else { return };
+            let Some((state, receiver)) = self.channel(&name) else { return };
+            if self.pauses.held_alerts(&receiver).is_some() {
+                return;
+            }
             let lists = self.lists().clone();
             let find = move || Some((next_report(&state, &lists, &receiver)?, receiver));
             // A panic has been logged.
@@ -171,44 +207,56 @@ impl Service {
             if message.csv.as_ref().is_none_or(|csv| csv.len() <= web::export::SHORT) {
                 drop(turn.take());
             }
-            let delivered = self.deliver_unless_moved(&receiver, message, Sent::Report).await;
+            let result = tokio::select! {
+                result = self.deliver(&receiver, message, Sent::Report, None) => result,
+                () = self.until_moved(&receiver) => continue,
+            };
             drop(turn);
-            self.has_arrived(&name, delivered, &mut backoff).await;
-        }
-    }
-
-    /// `None` if the channel has got another address in the meantime.
-    async fn deliver_unless_moved(&self, receiver: &Receiver, message: Message, sent: Sent) -> Option<Delivered> {
-        tokio::select! {
-            delivered = self.deliver(receiver, message, sent) => Some(delivered),
-            () = self.until_moved(receiver) => None,
-        }
-    }
-
-    /// After a failure, it waits until the next attempt is due.
-    async fn has_arrived(&self, name: &str, delivered: Option<Delivered>, backoff: &mut Backoff) -> bool {
-        match delivered {
-            Some(Ok(delivery)) if delivery.error.is_empty() => {
+            if has_arrived(&name, result) {
                 backoff.succeeded();
-                return true;
+            } else {
+                tokio::time::sleep(backoff.failed(self.longest_backoff())).await;
             }
-            Some(Ok(DeliveryAttempt { error, .. }) | Err(AdminError { message: error, .. })) => {
-                tracing::warn!(receiver = name, error, "a notification was not delivered and will be retried");
-                let longest = Duration::from_secs(number(self.state().settings(), "notice-retry-seconds"));
-                tokio::time::sleep(backoff.failed(longest)).await;
-            }
-            None => {}
         }
-        false
     }
 
-    /// Logs a message whose cause the channel knows already.
-    async fn log_unsent(&self, receiver: &Receiver, message: Message, sent: Sent) -> Delivered {
-        let subject = format!("{} (not sent, because the cause was reported before)", message.subject);
+    fn longest_backoff(&self) -> Duration {
+        Duration::from_secs(number(self.state().settings(), "notice-retry-seconds"))
+    }
+
+    /// Logs a message that the channel does not need.
+    async fn log_unsent(
+        &self,
+        receiver: &Receiver,
+        message: Message,
+        why: &str,
+        sent: Sent,
+        progress: Option<&ChannelProgress>,
+    ) -> Delivered {
+        let subject = format!("{} (not sent, because {why})", message.subject);
         let delivery =
             DeliveryAttempt { receiver: receiver.name.clone(), id: message.id, subject, ..DeliveryAttempt::default() };
-        self.upkeep(Command::NoteDelivery { delivery: delivery.clone(), sent }).await?;
+        self.log_delivery(&delivery, sent, progress).await?;
         Ok(delivery)
+    }
+
+    async fn log_delivery(
+        &self,
+        delivery: &DeliveryAttempt,
+        sent: Sent,
+        progress: Option<&ChannelProgress>,
+    ) -> Result<(), AdminError> {
+        let options = CommandOptions { progress: progress.cloned().map(Box::new), ..CommandOptions::default() };
+        let command = self.state().command_with(Command::NoteDelivery { delivery: delivery.clone(), sent }, options);
+        self.upkeep(command).await
+    }
+
+    /// Waits for a raised alert whose notice has a higher number than `newest`.
+    async fn until_raised(&self, receiver: &Receiver, newest: u64) {
+        let from_now = Receiver { delivered: newest, ..receiver.clone() };
+        while self.state().waiting(&from_now).all(|notice| notice.cleared) {
+            tokio::time::sleep(super::LOOK).await;
+        }
     }
 
     /// A corrected address must not wait for a server that is silent.
@@ -226,7 +274,7 @@ impl Service {
         let host = hosts.find(|host| !host.is_empty()).unwrap_or_else(|| own.to_string());
         let pages = match value(settings, "pages-url") {
             "" => format!("https://{}", config::with_port(host, *port)),
-            url => url.trim_end_matches('/').to_owned(),
+            url => connectors::login::removed(url.trim_end_matches('/')),
         };
         match message.r#type {
             "alert.raised" => format!("{pages}/alerts"),
@@ -248,42 +296,54 @@ impl Service {
         tokio::time::timeout(TEST_PATIENCE, sending).await.map_err(late)?
     }
 
-    /// Sends a notice that is not in the log, until it has arrived. Returns false if this node lacks the receiver.
-    pub async fn send_own_notice(self, name: String, notice: Notice) -> bool {
+    /// Sends the oldest of the `waiting` notices of one alert that is not in the log, and returns the notice that has
+    /// arrived. If the oldest fails, a newer one that raises the alert is attempted, and replaces those before it. `None`
+    /// if this node lacks the receiver.
+    pub async fn send_own_notice(self, name: String, waiting: Vec<Notice>) -> Option<Notice> {
+        let oldest = waiting.first()?;
+        let raised_again = waiting[1..].iter().rfind(|notice| !notice.cleared);
         let mut backoff = Backoff::default();
+        let mut is_first_round = true;
         loop {
             let state = self.state();
-            let Some(receiver) = state.receiver(&name) else { return false };
-            if !self.pauses.holds(receiver) {
-                let mut message = alert_notices::of_own_notice(&state, &notice);
+            let receiver = state.receiver(&name)?;
+            for notice in std::iter::once(oldest).chain(raised_again) {
+                let is_new = is_first_round && !notice.cleared;
+                if self.pauses.held_alerts(receiver).is_some_and(|held| !is_new || held == u64::MAX) {
+                    continue;
+                }
+                let mut message = alert_notices::of_own_notice(&state, notice);
                 // Nothing answers at the virtual IP.
                 message.link = format!("https://{}/", config::with_port(&self.pages.0, self.pages.1));
                 let (delivery, _) = self.attempt(receiver, message, Sent::Notice(notice.seq)).await;
-                if delivery.error.is_empty() {
-                    tracing::info!(receiver = name, subject = delivery.subject, "a notification was delivered");
-                    return true;
+                let subject = delivery.subject.clone();
+                if has_arrived(&name, Ok(delivery)) {
+                    tracing::info!(receiver = name, subject, "a notification was delivered");
+                    return Some(notice.clone());
                 }
-                let error = delivery.error;
-                tracing::warn!(receiver = name, error, "a notification was not delivered and will be retried");
             }
-            let longest = Duration::from_secs(number(state.settings(), "notice-retry-seconds"));
             drop(state);
-            tokio::time::sleep(backoff.failed(longest)).await;
+            is_first_round = false;
+            tokio::time::sleep(backoff.failed(self.longest_backoff())).await;
         }
     }
 
     /// Sends a message and logs the result. Only the first failure of a message is logged.
-    pub(crate) async fn deliver(&self, receiver: &Receiver, mut message: Message, sent: Sent) -> Delivered {
+    pub(crate) async fn deliver(
+        &self,
+        receiver: &Receiver,
+        mut message: Message,
+        sent: Sent,
+        progress: Option<&ChannelProgress>,
+    ) -> Delivered {
         message.link = self.link(&message);
-        if let Some(open) = &mut message.still_open {
-            open.link = self.link(open);
-        }
         let (delivery, pause) = self.attempt(receiver, message, sent).await;
-        if delivery.error.is_empty()
-            || pause.is_some_and(|time| time >= LONG_PAUSE)
+        if delivery.error.is_empty() {
+            self.log_delivery(&delivery, sent, progress).await?;
+        } else if pause.is_some_and(|time| time >= LONG_PAUSE)
             || !self.state().deliveries().any(|old| old.receiver == receiver.name && old.id == delivery.id)
         {
-            self.upkeep(Command::NoteDelivery { delivery: delivery.clone(), sent }).await?;
+            self.log_delivery(&delivery, sent, None).await?;
         }
         Ok(delivery)
     }
@@ -297,12 +357,13 @@ impl Service {
     ) -> (DeliveryAttempt, Option<Duration>) {
         message.node = self.pages.0.to_string();
         let result = self.send_one(receiver, &message, sent).await;
-        let pause = result.as_ref().err().and_then(Pause::requested);
-        if let Some(time) = pause {
-            self.pauses.0.lock().insert(receiver.name.clone(), (receiver.clone(), Instant::now(), time));
+        let pause = result.as_ref().err().and_then(|error| error.downcast_ref::<Pause>());
+        if let Some(pause) = pause {
+            self.pauses.begin(receiver, pause);
         } else if result.is_ok() && sent == Sent::Test {
-            self.pauses.0.lock().remove(&receiver.name);
+            self.pauses.retain(|name| name != receiver.name);
         }
+        let pause = pause.map(|pause| pause.time);
         let (subject, error) = match result {
             Ok(refused) if refused.is_empty() => (message.subject, String::new()),
             Ok(refused) => (format!("{}{REFUSED_FOR}{})", message.subject, refused.join(", ")), String::new()),

@@ -1,5 +1,5 @@
 //! The diagnostic bundle: one file with the information that support needs. It has only data that pages, status and
-//! logs also show. It has no keys, passwords, tokens or sessions, and no data about single products.
+//! logs also show. It has no keys, passwords, tokens or sessions, and no users or hosts of products.
 
 use super::settings;
 use crate::service::Service;
@@ -22,7 +22,7 @@ impl Service {
         // The product instances belong to the customer.
         let certificates =
             ServerCertificates { first_product_instances: Vec::new(), ..self.certificates(&state, String::new()) };
-        let bundle = json!({
+        let mut bundle = json!({
             "made": made,
             "node": status.this_node,
             "version": status.version,
@@ -38,8 +38,19 @@ impl Service {
             "events": events(&state),
             "log": telemetry::recent_logs(),
         });
+        remove_logins(&mut bundle);
         let json = serde_json::to_string_pretty(&bundle).map_err(not_written)?;
         Ok(BundleReply { name: file_name(&status, &made), json })
+    }
+}
+
+/// The errors that an older release has recorded quote central's URL with its login.
+fn remove_logins(value: &mut Value) {
+    match value {
+        Value::String(text) => *text = text.split_inclusive(' ').map(connectors::login::removed).collect(),
+        Value::Array(items) => items.iter_mut().for_each(remove_logins),
+        Value::Object(fields) => fields.values_mut().for_each(remove_logins),
+        Value::Null | Value::Bool(_) | Value::Number(_) => {}
     }
 }
 
@@ -94,13 +105,13 @@ fn role_changes(state: &State) -> Vec<Value> {
 }
 
 fn alerts(state: &State) -> Vec<Value> {
-    let alert = |a: &license::Alert| {
+    let alert = |a: license::AlertView<'_>| {
         json!({
-            "kind": a.key.kind.title(), "source": a.key.source, "raised": rfc3339(a.raised), "message": a.message,
-            "acknowledged": a.acknowledged
+            "kind": a.key.kind.title(), "source": a.key.source, "raised": rfc3339(a.raised),
+            "message": a.masked_message(), "acknowledged": a.acknowledged.as_ref().map(|by| json!({ "at": by.at }))
         })
     };
-    state.alerts().map(alert).collect()
+    state.alert_views().map(alert).collect()
 }
 
 /// Only events of the server itself, because other events belong to the customers.

@@ -8,7 +8,7 @@ mod vendor;
 use super::{gone, tokens};
 use crate::service::{Call, Service};
 use documents::Invitation;
-use license::{Access, AccountId, AccountStatus, Action, Place, Token, VendorId};
+use license::{Access, AccountId, AccountStatus, Action, MAX_TOKENS_PER_VIRTUAL_ACCOUNT, Place, Token, VendorId};
 use net::{AdminError, Kind};
 use proto::admin::{
     AcceptInvitationReply, AcceptInvitationRequest, AccountRef, CreateTokenReply, CreateTokenRequest,
@@ -90,10 +90,11 @@ impl Service {
             reply.request = Some(Sync::export_request(self, call.nested(by_id(id))).await?.document);
             return Ok(reply);
         }
-        let token = self.lasting_token(call, id).await?;
-        reply.connection = Some(token.connection);
-        reply.variable = Some(token.variable);
-        reply.token_id = Some(token.id);
+        if let Some(token) = self.lasting_token(call, id).await? {
+            reply.connection = Some(token.connection);
+            reply.variable = Some(token.variable);
+            reply.token_id = Some(token.id);
+        }
         let licenses = ListLicensesRequest { account: by_id(id).account, ..Default::default() };
         reply.licenses = Licenses::list(self, call.nested(licenses)).await?.licenses;
         if !self.state().central_url(id).is_empty() {
@@ -102,16 +103,21 @@ impl Service {
         Ok(reply)
     }
 
-    /// The token of an earlier call, or a new one if that was revoked.
-    async fn lasting_token(&self, call: &Call, id: AccountId) -> Result<CreateTokenReply, AdminError> {
+    /// The token that the first call creates. `None` if it was revoked, because a script that repeats the call must not
+    /// undo that decision.
+    async fn lasting_token(&self, call: &Call, id: AccountId) -> Result<Option<CreateTokenReply>, AdminError> {
         let _lock = self.accepting_invitation.lock().await;
         let state = self.state();
         let account = state.account(id).ok_or_else(|| gone("account"))?;
         let va = call.view(&state).virtual_account_of(account, "")?;
         let permit = call.view(&state).permit(Action::ManageTokens, Place::VirtualAccount(va.id))?;
-        if let Some(token) = state.tokens(va.id).find(|token| is_lasting(token)) {
+        if let Some(token) = state.tokens(va.id).find(|token| is_lasting(token) && !token.revoked) {
             self.note(call, &permit, Access::TokensShown { of: tokens::named(&[(account, va)]) }).await?;
-            return self.token_reply(&self.needed_sealer()?, token.id);
+            return self.token_reply(&self.needed_sealer()?, token.id).map(Some);
+        }
+        // In a full virtual account, a newer token may have displaced the revoked one.
+        if state.tokens(va.id).any(is_lasting) || state.tokens(va.id).count() >= MAX_TOKENS_PER_VIRTUAL_ACCOUNT {
+            return Ok(None);
         }
         let request = CreateTokenRequest {
             account: by_id(id).account,
@@ -120,12 +126,12 @@ impl Service {
             max_uses: Some(0),
             ..Default::default()
         };
-        Tokens::create(self, call.nested(request)).await
+        Tokens::create(self, call.nested(request)).await.map(Some)
     }
 }
 
 fn is_lasting(token: &Token) -> bool {
-    let is_unlimited = !token.revoked && token.expiry().is_none() && token.max_uses == 0;
+    let is_unlimited = token.expiry().is_none() && token.max_uses == 0;
     let is_for_any_product = !token.ephemeral && token.user.is_empty() && token.group.is_none();
     token.description == TOKEN_DESCRIPTION && is_unlimited && is_for_any_product
 }

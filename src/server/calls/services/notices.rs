@@ -38,7 +38,7 @@ impl proto::calls::Notices for Service {
         let empty = message(&state, "test", &format!("test-{}", self.now().0), self.now());
         let test =
             Message { subject: "Test".to_owned(), text: format!("{} sent this test.", call.caller.actor), ..empty };
-        Ok(delivery(&self.deliver(receiver, test, Sent::Test).await?))
+        Ok(delivery(&self.deliver(receiver, test, Sent::Test, None).await?))
     }
 
     async fn history(&self, request: Request<ListNoticesRequest>) -> Result<ListDeliveriesReply, AdminError> {
@@ -87,7 +87,7 @@ impl Service {
             _ => self.seal(license::Receiver::CONTEXT, &plain)?,
         };
         let kinds = AlertKind::all().filter(|kind| kinds.iter().any(|name| name == kind.as_str())).collect();
-        let (delivered, reported) = Default::default();
+        let (delivered, reported, progress) = Default::default();
         let receiver = license::Receiver {
             name,
             url,
@@ -101,6 +101,7 @@ impl Service {
             report_every,
             delivered,
             reported,
+            progress,
         };
         Target::new(&receiver, &plain).map_err(invalid)?;
         Ok(Command::SetReceiver { receiver })

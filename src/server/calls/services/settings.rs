@@ -2,8 +2,9 @@
 
 use super::page;
 use crate::service::{Call, Service};
-use crate::settings::{self, Input};
+use crate::settings::{self, CENTRAL_LOGIN, Input};
 use connectors::directory::{Tested, is_set_up};
+use connectors::login;
 use connectors::settings::{BACKUP_PASSPHRASE, check_together, unseal};
 use license::{Action, Command, Directory, Sealed, Settings, State, VendorId};
 use net::{AdminError, Kind};
@@ -128,6 +129,12 @@ impl Service {
                 settings::set(setting, &mut settings, value, state).map_err(|why| setting.invalid(why))?;
                 continue;
             }
+            if key == CENTRAL_LOGIN.key {
+                let url = login::removed(&settings.central_url);
+                self.put_central_login(&mut settings, &url, value)?;
+                settings.central_url = url;
+                continue;
+            }
             setting.checked(value).map(Zeroizing::new).map_err(|why| setting.invalid(why))?;
             if key == BACKUP_PASSPHRASE.key && !value.is_empty() {
                 backup::check_passphrase(value).map_err(|why| setting.invalid(why))?;
@@ -137,6 +144,19 @@ impl Service {
         check_together(&settings)?;
         settings::align_pair(&mut settings, state.settings())?;
         Ok(settings)
+    }
+
+    /// Sets the login for the central at `url`. An empty `text` deletes it.
+    pub(super) fn put_central_login(&self, settings: &mut Settings, url: &str, text: &str) -> Result<(), AdminError> {
+        CENTRAL_LOGIN.checked(text).map(Zeroizing::new).map_err(|why| CENTRAL_LOGIN.invalid(why))?;
+        match self.seal(Settings::SECRET_CONTEXT, text)? {
+            Some(_) if url.is_empty() => {
+                return Err(CENTRAL_LOGIN.invalid("it belongs to central's URL, so set that first"));
+            }
+            Some(sealed) => settings.secrets.insert(login::central_key(url), sealed),
+            None => settings.secrets.remove(&login::central_key(url)),
+        };
+        Ok(())
     }
 
     /// `None` for an empty text.

@@ -4,6 +4,7 @@ use super::{gone, page, unused_name};
 use crate::caller::Permit;
 use crate::service::{Call, Service};
 use crate::view::{id, missing};
+use connectors::login;
 use documents::VendorString;
 use input::shell::word;
 use license::{Account, AccountId, Action, Command, CommandOptions, State, VendorId};
@@ -68,7 +69,17 @@ impl proto::calls::Vendors for Service {
         }
         let vendor = find(&state, &request.vendor)?;
         let name = request.name.map_or_else(|| name_of(vendor), |name| input::typed::trim(&name).to_owned());
-        let url = request.url.map_or_else(|| Ok(vendor.url.to_owned()), |url| checked_url(&url))?;
+        let mut url = request.url.map_or_else(|| Ok(login::removed(vendor.url)), |url| checked_url(&url))?;
+        let mut settings = state.settings().clone();
+        match &request.login {
+            Some(text) => {
+                let text = input::typed::trim(text);
+                self.put_central_login(&mut settings, &url, text).map_err(|error| error.at("login"))?;
+            }
+            // Until an upgrade is finished, the stored URL may have a login that is not shown.
+            None if url == login::removed(vendor.url) => vendor.url.clone_into(&mut url),
+            None => {}
+        }
         let root = match request.root {
             Some(pem) => read_root(pem.as_bytes())?.pem(),
             None => vendor.root.to_owned(),
@@ -76,6 +87,9 @@ impl proto::calls::Vendors for Service {
         let sharing = changed_sharing(&state, state.shares_demand(vendor.id), request.share_demand)?;
         if !request.force {
             self.check_dependents(&state, vendor, &root, &url).await?;
+        }
+        if settings != *state.settings() {
+            self.step(&call, &permit, Command::SetSettings { settings }).await?;
         }
         let has_other_changes = name != vendor.name || root != vendor.root || url != vendor.url;
         let mut command = Command::SetVendor { vendor: Some(vendor.id), name, root, url, adopted: Vec::new() };
@@ -144,7 +158,7 @@ impl Service {
         url: &str,
     ) -> Result<(), AdminError> {
         let is_new_root = root != vendor.root;
-        let is_new_url = !url.is_empty() && !vendor.url.is_empty() && url != vendor.url;
+        let is_new_url = !url.is_empty() && !vendor.url.is_empty() && login::removed(url) != login::removed(vendor.url);
         if !is_new_root && !is_new_url {
             return Ok(());
         }
@@ -289,7 +303,7 @@ fn message(state: &State, vendor: license::Vendor<'_>) -> Vendor {
     Vendor {
         id: vendor.id.0,
         name: name_of(vendor),
-        url: vendor.url.to_owned(),
+        url: login::removed(vendor.url),
         accounts: state.accounts_of(vendor.id).count() as u64,
         fingerprint: root_hash(vendor).map(|hash| pki::ca::fingerprint_of_hash(&hash)).unwrap_or_default(),
         shares_demand: state.shares_demand(vendor.id),

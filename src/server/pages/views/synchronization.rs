@@ -95,7 +95,7 @@ async fn page_of(app: &App, viewer: &Viewer, entered: Entered) -> Answer {
     } else if central.is_empty() {
         prose("The central URL is not set. Set it with `licraft settings`, or exchange files.")
     } else {
-        format!("Central: {central}").into()
+        format!("Central: {}", connectors::login::removed(central)).into()
     };
     let shell = frame(&state, viewer, HREF, "Synchronization").lead(lead).entered(entered);
     Ok(shell.table(table).form(viewer.may_somewhere(Action::Synchronize).then(import_form)).page())

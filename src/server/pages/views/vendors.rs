@@ -22,6 +22,8 @@ use web::table::{Column, Row, Table, Verb, column, numbers};
 const HREF: &str = "/vendors";
 /// The field of a form whose consequences the user has confirmed.
 const FORCE: &str = "force";
+const LOGIN: &str = connectors::login::CENTRAL;
+const REMOVE_LOGIN: &str = "remove-central-login";
 const SHARE_DEMAND: &str = "share-demand";
 const COLUMNS: &[Column] = &[
     column("Vendor"),
@@ -68,9 +70,13 @@ pub fn confirmation(app: &App, viewer: &Viewer, form: &Form, error: &AdminError)
     if error.field != FORCE {
         return None;
     }
-    let names = ["name", "central-url", "vendor-root", SHARE_DEMAND, SHOWN];
+    let names = ["name", "central-url", "vendor-root", REMOVE_LOGIN, SHARE_DEMAND, SHOWN];
     let sent = names.into_iter().filter_map(|name| Some(hidden(name, form.all(name).pop()?)));
-    let form = Fields::new("", "", "Replace", sent.chain([hidden(FORCE, "yes")])).says(&error.why).cancel(HREF);
+    // No page contains a password.
+    let login =
+        (!form.text(LOGIN).is_empty()).then(|| field(LOGIN, "Central login, again").kind("password").required());
+    let form =
+        Fields::new("", "", "Replace", sent.chain([hidden(FORCE, "yes")]).chain(login)).says(&error.why).cancel(HREF);
     Some(frame(&app.state(), viewer, HREF, "Replace the vendor's root or URL").form(form).page())
 }
 
@@ -124,14 +130,25 @@ async fn add(Of(app): Of<Arc<App>>, Posted { viewer, form }: Posted) -> Answer {
 }
 
 fn fields(state: &State, vendor: &Vendor) -> Vec<Field> {
+    let has_login = connectors::login::has_central(state.settings(), &vendor.url);
     let mut fields = vec![
         field("name", "Name").value(&vendor.name).required(),
-        field("central-url", "Central URL").value(&vendor.url).about("url").hint("Leave empty to exchange files."),
+        field("central-url", "Central URL")
+            .value(&vendor.url)
+            .about("url")
+            .receives(LOGIN)
+            .hint("Leave empty to exchange files."),
+        field(LOGIN, "Central login")
+            .kind("password")
+            .about("login")
+            .with("placeholder", if has_login { "A value is saved. Leave this empty to keep it." } else { "Not set" })
+            .hint("NAME:PASSWORD, if a reverse proxy in front of central asks for it. A new URL deletes it."),
         field("vendor-root", "New root certificate")
             .kind("file")
             .about("root")
             .hint("Only if the vendor has replaced its root."),
     ];
+    fields.extend(has_login.then(|| field(REMOVE_LOGIN, "Remove: Central login").kind("checkbox")));
     fields.extend(sharing_field(state, vendor.shares_demand));
     fields
 }
@@ -153,12 +170,14 @@ async fn change(Of(app): Of<Arc<App>>, Path(id): Path<u64>, Posted { viewer, mut
         let state = app.state();
         merge(&fields(&state, &vendor), &mut form)?;
         let root = form.text("vendor-root");
+        let login = form.text(LOGIN);
         let request = ChangeVendorRequest {
             vendor: format!("id:{id}"),
             name: Some(form.text("name")),
             url: Some(form.text("central-url")),
             root: (!root.is_empty()).then_some(root),
             force: is_forced(&form),
+            login: (!login.is_empty() || !form.text(REMOVE_LOGIN).is_empty()).then_some(login),
             share_demand: state.has_privacy_choices().then(|| form.text(SHARE_DEMAND) == "yes"),
         };
         Vendors::change(&app.context.service, viewer.request(&form, request)).await

@@ -1,9 +1,13 @@
 //! Receivers, the notices that wait for them, and the delivery log.
 
-use crate::alerts::{Alert, DeliveryAttempt, MAX_DELIVERIES, MAX_NOTICES, MAX_RECEIVERS, Notice, Receiver, Sent};
+use crate::alerts::{
+    Alert, ChannelProgress, DeliveryAttempt, MAX_DELIVERIES, MAX_INCIDENTS, MAX_NOTICES, MAX_RECEIVERS, Notice,
+    Receiver, Sent,
+};
 use crate::basics::{MAX_MESSAGE, Millis, Reason, at, inputs, refuse};
 use crate::messages::{AlertPlace, AlertValues};
 use crate::state::{Apply, Done, Outcome};
+use std::collections::BTreeSet;
 
 impl Apply<'_> {
     /// A new receiver gets the notices from now on. A changed one also gets those that wait.
@@ -28,7 +32,14 @@ impl Apply<'_> {
         let first = known.and_then(|known| self.state.waiting(known).next());
         let delivered = first.map_or(self.state.last_notice(), |notice| notice.seq - 1);
         let reported = known.filter(|known| known.report == *report).map_or(Millis(0), |known| known.reported);
-        self.store_receiver(Receiver { delivered, reported, ..receiver.clone() });
+        let progress = match known {
+            Some(known) => known.progress.clone(),
+            None => ChannelProgress {
+                ahead: BTreeSet::new(),
+                incidents: self.state.has_channel_progress().then(BTreeSet::new),
+            },
+        };
+        self.store_receiver(Receiver { delivered, reported, progress, ..receiver.clone() });
         Ok(Outcome::Done)
     }
 
@@ -38,7 +49,8 @@ impl Apply<'_> {
         Ok(Outcome::Done)
     }
 
-    pub fn store_receiver(&mut self, receiver: Receiver) {
+    pub fn store_receiver(&mut self, mut receiver: Receiver) {
+        receiver.progress.ahead.retain(|seq| *seq > receiver.delivered);
         self.state.receivers.put(receiver, self.changes);
     }
 
@@ -58,7 +70,7 @@ impl Apply<'_> {
             false => old.alert.message.clone(),
         };
         let behind =
-            self.state.receivers().filter(|receiver| receiver.delivered < old.seq && receiver.wants(&old.alert));
+            self.state.receivers().filter(|receiver| !receiver.is_done_with(old.seq) && receiver.wants(&old.alert));
         for receiver in behind.map(|receiver| receiver.name.clone()).collect::<Vec<_>>() {
             let error = format!("dropped, because there are {MAX_NOTICES} newer notices");
             self.log_delivery(&DeliveryAttempt {
@@ -70,7 +82,18 @@ impl Apply<'_> {
         }
     }
 
-    pub fn note_delivery(&mut self, delivery: &DeliveryAttempt, sent: Sent) -> Done {
+    pub fn note_delivery(
+        &mut self,
+        delivery: &DeliveryAttempt,
+        sent: Sent,
+        progress: Option<&ChannelProgress>,
+    ) -> Done {
+        if let Some(ChannelProgress { ahead, incidents }) = progress
+            && (ahead.len() as u64 > MAX_NOTICES || incidents.as_ref().is_some_and(|open| open.len() > MAX_INCIDENTS))
+        {
+            let message = format!("A channel remembers at most {MAX_NOTICES} notices and {MAX_INCIDENTS} incidents.");
+            return Err(refuse(Reason::Limit, message));
+        }
         self.log_delivery(delivery);
         if let Some(mut receiver) =
             self.state.receiver(&delivery.receiver).filter(|_| delivery.error.is_empty()).cloned()
@@ -79,6 +102,9 @@ impl Apply<'_> {
                 Sent::Test => {}
                 Sent::Report => receiver.reported = self.now,
                 Sent::Notice(seq) => receiver.delivered = receiver.delivered.max(seq),
+            }
+            if let Some(progress) = progress {
+                receiver.progress.clone_from(progress);
             }
             self.store_receiver(receiver);
         }

@@ -34,7 +34,7 @@ impl Service {
         };
         let introduced = match url {
             "" => None,
-            _ => match self.introduction(url, invitation).await {
+            _ => match self.introduction(&connectors::login::removed(url), invitation).await {
                 Ok(introduced) => Some(introduced),
                 // An older central has no introduction. The registration reports any other cause.
                 Err(_) if root.is_some() => None,

@@ -2,6 +2,7 @@
 
 use crate::service::{Call, Service};
 use crate::services::vendors::{checked_url, name_of, with_root_hash};
+use connectors::login;
 use documents::{Invitation, VendorString};
 use input::shell::word;
 use license::{Action, State, VendorId};
@@ -77,12 +78,12 @@ impl Service {
         let vendor = format!("id:{}", known.id);
         let request = ChangeVendorRequest { vendor, url: Some(url), force: true, ..Default::default() };
         Vendors::change(self, call.nested(request)).await?;
-        Ok(Invited { former_url: (!known.url.is_empty()).then(|| known.url.to_owned()), ..unchanged })
+        Ok(Invited { former_url: (!known.url.is_empty()).then(|| login::removed(known.url)), ..unchanged })
     }
 }
 
 fn is_same_url(one: &str, other: &str) -> bool {
-    one.trim_end_matches('/').eq_ignore_ascii_case(other.trim_end_matches('/'))
+    login::removed(one).trim_end_matches('/').eq_ignore_ascii_case(other.trim_end_matches('/'))
 }
 
 /// A new root at a known URL is a forgery, or a central that was set up again. Only the administrator can tell.

@@ -94,21 +94,25 @@ fn with_vendor(shell: Shell, reply: &AcceptInvitationReply) -> Shell {
 }
 
 fn connected(state: &State, viewer: &Viewer, reply: &AcceptInvitationReply) -> Shell {
-    let says = format!(
-        "Set it as {} in the environment of your products. It has no expiry date, so keep it secret.",
-        reply.variable()
-    );
-    let values = vec![("connection", "Connection string", reply.connection().to_owned())];
     let columns = [column("License"), column("Tag"), column("Virtual Account"), numbers("Purchased")];
     let rows = reply.licenses.iter().map(|row| cells![&row.license, &row.tag, &row.virtual_account, row.purchased]);
     let licenses =
         Table::small(&columns, rows).empty("No licenses yet. They arrive when the vendor has entered your order.");
-    let shell = frame(state, viewer, "/accounts", "Register a product")
-        .part(Some(Copies { title: "This server is connected", says, values }))
-        .live(
+    let shell = frame(state, viewer, "/accounts", "Register a product");
+    let shell = if let Some(connection) = &reply.connection {
+        let says = format!(
+            "Set it as {} in the environment of your products. It has no expiry date, so keep it secret.",
+            reply.variable()
+        );
+        let values = vec![("connection", "Connection string", connection.clone())];
+        shell.part(Some(Copies { title: "This server is connected", says, values })).live(
             &format!("/register?token={}", reply.token_id()),
             Cell::from("Waiting for the first product…").class("big"),
-        );
+        )
+    } else {
+        let revoked = Cell::from("This server is connected. Its first token was revoked, so");
+        shell.part(Some(revoked.and(link("create a token", "/tokens")).and("to get a connection string.")))
+    };
     with_vendor(shell.heading("Licenses").table(licenses).heading("Vendor and account"), reply)
 }
 
