@@ -10,7 +10,17 @@ pub fn requests() -> Vec<Requests> {
     let mut server = Server::after(pinned(11).pop().unwrap());
     server.run(Command::UseDataVersion { version: 12 });
     assert_eq!(server.state.data_version(), 12);
+    channel_progress(&mut server);
+    wrong_time(&mut server);
     vec![server.requests, defaults(11), defaults(12)]
+}
+
+/// Central sets the time back, in a state with records of every kind.
+fn wrong_time(server: &mut Server) {
+    let requested = server.state.now();
+    let time = Millis(requested.0 - 3 * Millis::DAY);
+    server.run_at(time, Command::ConfirmTime { time, requested });
+    assert_eq!(server.state.now(), time);
 }
 
 /// What version 12 decides differently for a customer who has set no option.
@@ -54,4 +64,34 @@ fn defaults(version: u64) -> Requests {
     assert_eq!([granted("ENDED").is_none(), granted("RULED").is_none()], [is_new; 2]);
     assert_eq!(granted("GRACE").unwrap().valid_until == Some(day(101)), is_new);
     server.requests
+}
+
+/// A channel gets its second notice before the first one, and has an incident.
+fn channel_progress(server: &mut Server) {
+    let [from, to, user, report, report_every] = Default::default();
+    let receiver = Receiver {
+        name: "duty".into(),
+        url: "pagerduty://events.example".into(),
+        from,
+        to,
+        user,
+        secret: None,
+        severity: Severity::Major,
+        kinds: vec![AlertKind::DiskSpace],
+        report,
+        report_every,
+        delivered: 0,
+        reported: Millis(0),
+        progress: ChannelProgress::default(),
+    };
+    server.run(Command::SetReceiver { receiver });
+    for node in ["a", "b"] {
+        let values = AlertValues::DiskSpaceLow { node: Text::new(node), mebibytes: 64 };
+        server.run(NewAlert::new(node, Severity::Major, values).command(&server.state));
+    }
+    let delivered = server.state.receiver("duty").unwrap().delivered;
+    let progress = ChannelProgress { ahead: [delivered + 2].into(), incidents: Some([7].into()) };
+    let options = CommandOptions { progress: Some(Box::new(progress)), ..CommandOptions::default() };
+    let delivery = DeliveryAttempt { receiver: "duty".into(), ..DeliveryAttempt::default() };
+    server.run(server.state.command_with(Command::NoteDelivery { delivery, sent: Sent::Notice(delivered) }, options));
 }
