@@ -1,23 +1,19 @@
-//! Backups while central runs: one for a caller on request, and an encrypted file each day.
+//! Central's encrypted backups: one for a caller on request, and a file each day.
 
 use crate::caller::Caller;
 use crate::events::events_after;
-use crate::founding::{Founding, make_private_folder, need_finished};
 use crate::issuing::ISSUING_CA_CHANGED;
 use crate::keys::Keys;
 use crate::refusal::{CentralError, Result, invalid};
 use crate::service::Service;
 use crate::settings::{BACKUP_FOLDER, SEALING_KEY, load_sealer};
-use crate::store::{Batch, Meta, Reader, Snapshot, Store, StoreError, is_store};
+use crate::store::{Meta, Reader, Snapshot, is_store};
 use backup::{CentralBackup, Daily};
 use connectors::settings::{BACKUP_KEEP, BACKUP_PASSPHRASE, unseal};
 use license::{Millis, Sealed, Settings};
-use machine::Clock;
 use serde::{Deserialize, Serialize};
 use std::fs;
-use std::fs::File;
-use std::io::{ErrorKind, Write};
-use std::os::unix::fs::OpenOptionsExt;
+use std::io::ErrorKind;
 use std::path::Path;
 
 /// How the daily backups go.
@@ -34,19 +30,35 @@ impl LastBackup {
     const KEY: &str = "last-backup";
 }
 
+/// Which files of central's directory a backup contains.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Files {
+    /// Also a root key that is still there, of which this may be the only other copy.
+    All,
+    /// What central needs to run. This leaves out the root key under any name.
+    Needed,
+}
+
 /// The files in `dir` and these records, marked as a copy. The caller must keep others from changing the keys.
-fn capture(records: &Reader, dir: &Path) -> anyhow::Result<CentralBackup> {
+pub fn capture(records: &Reader, dir: &Path, wanted: Files) -> anyhow::Result<CentralBackup> {
     // A copy can have any format, so this changes only the one field.
     let mut meta: serde_json::Map<String, serde_json::Value> = records.require(Meta::KEY)?;
-    meta.insert("copy".to_owned(), true.into());
+    // The prototype's store is recognized by the lack of that field.
+    if !legacy::central::is_older(&serde_json::to_vec(&meta)?) {
+        meta.insert("copy".to_owned(), true.into());
+    }
     let mut records = records.under("")?;
     // A later record replaces an earlier one.
     records.push((Meta::KEY.to_owned(), serde_json::to_vec(&meta)?));
     let mut files = Vec::new();
     for entry in fs::read_dir(dir)? {
-        let (entry, is_backup) = (entry?, |path: &Path| path.extension().is_some_and(|end| end == "backup"));
-        if entry.file_type()?.is_file() && !is_store(&entry.path()) && !is_backup(&entry.path()) {
-            let name = entry.file_name().to_string_lossy().into_owned();
+        let entry = entry?;
+        let name = entry.file_name().to_string_lossy().into_owned();
+        let is_wanted = match wanted {
+            Files::All => !is_store(&entry.path()) && !name.ends_with(".backup"),
+            Files::Needed => is_needed(&name),
+        };
+        if is_wanted && entry.file_type()?.is_file() {
             match fs::read(entry.path()) {
                 Ok(content) => files.push((name, content)),
                 // Such as a note that root has left there.
@@ -65,7 +77,7 @@ fn is_needed(name: &str) -> bool {
 }
 
 /// As an error of the store, a full or missing disk of a backup would stop central.
-fn refusal(error: impl ToString) -> CentralError {
+pub fn refusal(error: impl ToString) -> CentralError {
     invalid("", error.to_string())
 }
 
@@ -75,38 +87,11 @@ fn refusal(error: impl ToString) -> CentralError {
 /// When a file or a record cannot be read.
 pub fn take_backup(service: &Service, caller: &Caller, destination: &str) -> Result<CentralBackup> {
     let _one_at_a_time = service.writer.lock();
-    let backup = capture(&*service.snapshot()?, &service.dir).map_err(refusal)?;
+    let backup = capture(&*service.snapshot()?, &service.dir, Files::All).map_err(refusal)?;
     let mut change = service.begin(&caller.actor)?;
     change.audit("backup", destination);
     service.finish(change)?;
     Ok(backup)
-}
-
-/// Writes an unencrypted copy into the new or empty directory `to`. Returns what to tell the operator.
-///
-/// # Errors
-/// When the directory is not empty or cannot be written.
-pub fn write_copy(backup: CentralBackup, to: &Path) -> Result<String> {
-    make_private_folder(to).and_then(|()| unpack(backup, to)).map_err(refusal)?;
-    Ok(format!("{} contains a copy of central with its keys. Protect it like central itself.", to.display()))
-}
-
-/// Reads such a copy, or the directory of a stopped central.
-///
-/// # Errors
-/// When it is incomplete, damaged or in use.
-pub fn read_copy(dir: &Path) -> Result<CentralBackup> {
-    need_finished(dir)?;
-    let store = Store::open(dir)?;
-    capture(&store.reader()?, dir).map_err(refusal)
-}
-
-/// Central itself writes the copy.
-pub fn back_up(snapshot: &Snapshot, to: &Path) -> Result<String> {
-    if backup::is_private_directory(to) {
-        return Err(refusal(format!("{} cannot be used: {}", to.display(), backup::PRIVATE_DIRECTORY)));
-    }
-    write_copy(capture(snapshot, &snapshot.dir).map_err(refusal)?, to)
 }
 
 pub fn last_backup(snapshot: &Snapshot) -> Result<LastBackup> {
@@ -165,7 +150,7 @@ fn save_if_due(service: &Service, settings: &Settings, last: &LastBackup) -> any
     }
     let snapshot = {
         let _one_at_a_time = service.writer.lock();
-        capture(&*service.snapshot()?, &service.dir)?
+        capture(&*service.snapshot()?, &service.dir, Files::All)?
     };
     daily.save(BACKUP_KEEP.value(settings).parse()?, |file| snapshot.write(&passphrase, file))?;
     Ok(Some((daily, true)))
@@ -173,7 +158,7 @@ fn save_if_due(service: &Service, settings: &Settings, last: &LastBackup) -> any
 
 /// The end of the name of today's backup. A rollover needs a further backup, because the TLS issuers of new servers are
 /// derived from its keys. The earlier backup of that day stays, because it may predate a mistake.
-fn backup_label(snapshot: &Snapshot, now: Millis) -> Result<String> {
+pub fn backup_label(snapshot: &Snapshot, now: Millis) -> Result<String> {
     let today = machine::date(now);
     let issuing = snapshot.meta()?.issuing;
     let has_new_keys = issuing > 1
@@ -181,31 +166,4 @@ fn backup_label(snapshot: &Snapshot, now: Millis) -> Result<String> {
             .iter()
             .any(|event| event.kind == ISSUING_CA_CHANGED && machine::date(event.at) == today);
     Ok(if has_new_keys { format!("{today}_issuing-ca-{issuing:02}") } else { today })
-}
-
-/// Until it has finished, central does not start from `dir`.
-fn unpack(backup: CentralBackup, dir: &Path) -> Result<()> {
-    let founding = Founding::begin(dir, None)?;
-    for (name, content) in backup.files {
-        let path = dir.join(name);
-        let mode = if path == Keys::root_file(dir) { 0o644 } else { 0o600 };
-        let file = File::options().write(true).create(true).truncate(true).mode(mode).open(&path);
-        file.and_then(|mut file| file.write_all(&content).and_then(|()| file.sync_all()))
-            .map_err(|source| StoreError::Io { what: format!("writing {}", path.display()), source })?;
-    }
-    let mut batch = Batch::default();
-    backup.records.into_iter().for_each(|(key, value)| batch.put_bytes(&key, value));
-    Store::create(dir)?.commit(batch)?;
-    founding.finish()
-}
-
-impl Service {
-    /// Makes a central in the new or empty folder `dir`.
-    ///
-    /// # Errors
-    /// As [`Self::create`] and [`Self::open`].
-    pub fn restore(backup: CentralBackup, dir: &Path, clock: Clock) -> Result<Self> {
-        unpack(backup, dir)?;
-        Self::open(dir, clock)
-    }
 }

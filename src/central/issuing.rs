@@ -49,7 +49,7 @@ pub fn use_issuing(service: &Service, number: u32, mut change: Change) -> Result
     }
     let fingerprint = ca::fingerprint(keys.issuing());
     let backup = match BACKUP_FOLDER.value(&load_settings(&service.snapshot()?)?) {
-        "" => "Older backups lack the new keys, so run `licraft central backup FILE.backup` now.".to_owned(),
+        "" => "Older backups lack the new keys, so run `licraft central backup FILE` now.".to_owned(),
         directory => format!("The running central saves a backup with the new keys in {directory}."),
     };
     let old_expiry = ca::not_after(service.keys().issuing())?.day();

@@ -170,11 +170,16 @@ impl Keys {
     /// Whether central needs the file with this name to sign.
     pub(crate) fn is_needed(name: &str) -> bool {
         let number = name.rsplit(['-', '.']).nth(1).and_then(|number| number.parse().ok());
-        let is_numbered = |number| Files::of(Path::new(""), number).all().contains(&Path::new(name));
+        let is_numbered = |number| Self::file_names(number).contains(&PathBuf::from(name));
         name == ROOT_CERT || number.is_some_and(is_numbered)
     }
 
-    /// The default file for the key of the vendor root.
+    /// The names of the files of the issuing CA `number` and its document signer.
+    pub(crate) fn file_names(number: u32) -> [PathBuf; 4] {
+        Files::of(Path::new(""), number).all().map(Path::to_owned)
+    }
+
+    /// The file with the key of the vendor root, if that key is in central's directory.
     #[must_use]
     pub fn root_key_file(dir: &Path) -> PathBuf {
         dir.join(ROOT_KEY)

@@ -14,6 +14,7 @@ pub mod import;
 mod issuing;
 mod jobs;
 mod keys;
+mod local_copies;
 mod metrics;
 mod open;
 mod ownership;
@@ -21,7 +22,9 @@ mod pages;
 mod public_url;
 mod refusal;
 mod rest;
+mod restore;
 mod root_key;
+mod root_key_copies;
 mod sales;
 pub mod serve;
 mod servers;
@@ -33,12 +36,13 @@ mod upgrade;
 mod warnings;
 mod worklists;
 
-pub use backups::{read_copy, take_backup, write_copy};
+pub use backups::take_backup;
 pub use founding::is_unfinished;
 pub use keys::Keys;
 pub use open::restore_from_root;
 pub use public_url::{DEFAULT_PORT, PublicHost};
 pub use refusal::{CentralError, Refusal};
+pub use restore::{BackupSummary, check_backup, read_copy, restore_backup};
 pub use root_key::{RootKeyError, read_root_key};
 pub use service::Service;
 pub use store::{Batch, Store, StoreError};
@@ -51,6 +55,7 @@ pub const STORE_FORMAT: u32 = store::Meta::FORMAT;
 pub mod internals {
     pub use crate::expiry::warnings;
     pub use crate::pages::Sessions;
+    pub use crate::restore::unpack;
     pub use crate::sales::EntitlementRecord;
     pub use crate::store::{
         AccountRecord, CentralEvent, Meta, Order, Registration, ServerRecord, SmartAccount, TlsIssuer, TokenRecord,

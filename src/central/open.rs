@@ -6,10 +6,11 @@ use crate::keys::Keys;
 use crate::ownership::give_to_owner;
 use crate::refusal::*;
 use crate::root_key::ROOT_SUFFIX;
+use crate::root_key_copies::note_place;
 use crate::service::Service;
 use crate::settings::create_sealing_key;
-use crate::store::{Change, Meta, Store, StoreError, decode};
-use crate::upgrade::bring_up_to_date;
+use crate::store::{Change, Meta, Store, StoreError};
+use crate::upgrade::{Header, bring_up_to_date};
 use arc_swap::ArcSwap;
 use documents::Digest;
 use license::Millis;
@@ -32,7 +33,9 @@ impl Service {
         let root_key = root_key.map_or_else(|| Keys::root_key_file(dir), Path::to_owned);
         let founding = Founding::begin(dir, Some(&root_key))?;
         let keys = Keys::create(dir, &root_key, name, now)?;
-        let service = Self::with_new_store(dir, keys, Change::new(first_meta(name, now), now, &caller.actor), clock)?;
+        let mut change = Change::new(first_meta(name, now), now, &caller.actor);
+        note_place(&root_key.canonicalize().unwrap_or(root_key).to_string_lossy(), &mut change);
+        let service = Self::with_new_store(dir, keys, change, clock)?;
         founding.finish()?;
         Ok(service)
     }
@@ -42,7 +45,7 @@ impl Service {
         change.audit("init", &format!("{}, vendor root {}", change.meta.name, keys.fingerprint()));
         let service = Self::new(Store::create(dir)?, keys, dir, clock);
         service.finish(change)?;
-        service.complete_directory()?;
+        complete_directory(dir)?;
         Ok(service)
     }
 
@@ -59,36 +62,14 @@ impl Service {
         }
     }
 
-    /// Creates the last file that a request could need, and gives all files to the owner of the directory. So no later
-    /// step needs to know who runs it.
-    fn complete_directory(&self) -> Result<()> {
-        create_sealing_key(&self.dir)?;
-        let what = format!("giving the files in {} to its owner", self.dir.display());
-        Ok(give_to_owner(&self.dir).map_err(|source| StoreError::Io { what, source })?)
-    }
-
     /// Opens a central that [`Service::create`] has made. The key of the vendor root is not needed.
     ///
     /// # Errors
     /// When it does not exist, is damaged, is of a newer version, or is in use.
     pub fn open(dir: &Path, clock: Clock) -> Result<Self> {
-        /// What every version has. The format is read first, so that a newer store is not called damaged.
-        #[derive(serde::Deserialize)]
-        struct Start {
-            format: u32,
-            #[serde(default)]
-            issuing: u32,
-        }
         need_finished(dir)?;
         let store = Store::open(dir)?;
-        let damaged = |why: &str| StoreError::Damaged { key: Meta::KEY.into(), why: why.into() };
-        let meta = store.bytes(Meta::KEY)?.ok_or_else(|| damaged("it is missing"))?;
-        let Start { format, issuing } = decode(Meta::KEY, &meta)?;
-        if format > Meta::FORMAT {
-            return Err(StoreError::Newer(format!("format {format}, this version knows {}", Meta::FORMAT)).into());
-        } else if format == 0 {
-            return Err(damaged("it has no format").into());
-        }
+        let Header { format, issuing, .. } = Header::read(store.bytes(Meta::KEY)?.as_deref())?;
         let keys = Keys::load(dir, issuing).map_err(|error| match error {
             PkiError::Io { .. } => CentralError::from(error),
             error => {
@@ -96,10 +77,21 @@ impl Service {
             }
         })?;
         let mut service = Self::new(store, keys, dir, clock);
-        service.upgraded = bring_up_to_date(&service, &meta)?;
-        service.complete_directory()?;
+        service.upgraded = bring_up_to_date(&service, format)?;
+        complete_directory(dir)?;
         Ok(service)
     }
+}
+
+/// Creates the last file that a request could need, and gives all files to the owner of the directory, and to nobody
+/// else. So no later step needs to know who runs it.
+pub fn complete_directory(dir: &Path) -> Result<()> {
+    create_sealing_key(dir)?;
+    if let Err(error) = backup::restrict_to_owner(dir) {
+        tracing::warn!(%error, directory = %dir.display(), "other users can enter central's directory");
+    }
+    let what = format!("giving the files in {} to its owner", dir.display());
+    Ok(give_to_owner(dir).map_err(|source| StoreError::Io { what, source })?)
 }
 
 /// Creates a central without any records below an existing vendor root, in the new or empty directory `dir`. It starts

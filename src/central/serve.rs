@@ -234,17 +234,17 @@ pub async fn request(dir: &Path, request: &Request) -> Result<Reply, ServeError>
     successful(dir, response).await?.json().await.map_err(unanswered(dir))
 }
 
-/// [`take_backup`] from the central that serves `dir`. `None` if it runs a release that cannot send one.
+/// [`take_backup`] from the central that serves `dir`.
 ///
 /// # Errors
 /// When central cannot read its data, or cannot be reached.
-pub async fn receive_backup(dir: &Path, destination: &str) -> Result<Option<CentralBackup>, ServeError> {
+pub async fn receive_backup(dir: &Path, destination: &str) -> Result<CentralBackup, ServeError> {
     let response = post_to_socket(dir, BACKUP_PATH, &destination).await?;
     if response.status() == StatusCode::NOT_FOUND {
-        return Ok(None);
+        return Err(unanswered(dir)("it runs a release before 0.7.0; restart it, which first saves a local copy"));
     }
     let content = successful(dir, response).await?.bytes().await.map_err(unanswered(dir))?;
-    CentralBackup::read_unencrypted(&content[..]).map(Some).map_err(unanswered(dir))
+    CentralBackup::read_unencrypted(&content[..]).map_err(unanswered(dir))
 }
 
 async fn post_to_socket(dir: &Path, path: &str, body: &impl Serialize) -> Result<reqwest::Response, ServeError> {

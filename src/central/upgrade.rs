@@ -2,35 +2,70 @@
 
 use crate::customers::index_looks;
 use crate::events::seal_webhook_secrets;
+use crate::local_copies::save_before_upgrade;
 use crate::refusal::Result;
 use crate::sales::{ORDER_TABLE, found_catalog, identify_changes, turn_terms_into_orders};
 use crate::servers::begin_copy;
 use crate::service::Service;
 use crate::store::{Batch, Change, INDEXED, Meta, ServerRecord, StoreError, TlsIssuer, ascending, decode};
+use backup::LocalCopies;
 use documents::Der;
 use legacy::VERSION;
-use license::Millis;
 use orders::OrderRecord;
-use std::fs;
-use std::fs::{DirBuilder, File};
-use std::os::unix::fs::DirBuilderExt;
-use std::path::PathBuf;
 
-/// The folder for copies of the old store, and the name of a copy that is not complete.
-const SET_ASIDE: &str = "set-aside";
-const UNFINISHED: &str = "unfinished";
+/// This record exists while a conversion is unfinished. It has the format to which the store is converted.
+const CONVERTING: &str = "converting";
 
-/// Makes the store with these counters ready for use. Returns what the operator must know.
-pub fn bring_up_to_date(service: &Service, meta: &[u8]) -> Result<Option<String>> {
-    let mut note = legacy::central::is_older(meta).then(|| upgrade(service)).transpose()?;
-    let Meta { format, copy, .. } = service.snapshot()?.meta()?;
-    if format < Meta::FORMAT && note.is_none() {
-        let what = match format {
-            1 => "The purchased terms are now orders; see `licraft central order book`.",
-            _ => "The store was converted to a new format, which older versions cannot open.",
-        };
-        note = Some(format!("{what} The old store is in {}.", set_store_aside(service, (service.clock)())?.display()));
+/// The part of [`Meta`] that every version has. It is read first, so that a newer store is not called damaged.
+#[derive(serde::Deserialize)]
+pub struct Header {
+    pub format: u32,
+    #[serde(default)]
+    pub name: String,
+    #[serde(default)]
+    pub issuing: u32,
+}
+
+impl Header {
+    /// Fails unless this version can open the store with the record `meta`.
+    pub fn read(meta: Option<&[u8]>) -> Result<Self> {
+        let damaged = |why: &str| StoreError::Damaged { key: Meta::KEY.into(), why: why.into() };
+        let header: Self = decode(Meta::KEY, meta.ok_or_else(|| damaged("it is missing"))?)?;
+        match header.format {
+            0 => Err(damaged("it has no format").into()),
+            1..=Meta::FORMAT => Ok(header),
+            format => Err(StoreError::Newer(format!("format {format}, this version knows {}", Meta::FORMAT)).into()),
+        }
     }
+}
+
+/// Makes a store of this format ready for use. Returns what the operator must know.
+pub fn bring_up_to_date(service: &Service, format: u32) -> Result<Option<String>> {
+    if format == Meta::FORMAT {
+        return convert(service).map(|()| None);
+    }
+    // After an interruption, the store is half converted, and must not replace the copy of the original.
+    if service.store.get(CONVERTING)? != Some(Meta::FORMAT) {
+        save_before_upgrade(service)?;
+        let mut batch = Batch::default();
+        batch.put(CONVERTING, &Meta::FORMAT);
+        service.store.commit(batch)?;
+    }
+    let is_prototype = service.store.bytes(Meta::KEY)?.is_some_and(|meta| legacy::central::is_older(&meta));
+    let what = match format {
+        _ if is_prototype => upgrade(service)?,
+        1 => "The purchased terms are now orders; see `licraft central order book`.".to_owned(),
+        _ => "The store was converted to a new format, which older versions cannot open.".to_owned(),
+    };
+    convert(service)?;
+    let mut batch = Batch::default();
+    batch.remove(CONVERTING);
+    service.store.commit(batch)?;
+    Ok(Some(format!("{what} The old data is in {}.", LocalCopies::of(&service.dir).before_upgrade().display())))
+}
+
+fn convert(service: &Service) -> Result<()> {
+    let Meta { format, copy, .. } = service.snapshot()?.meta()?;
     if copy {
         begin_copy(service)?;
     }
@@ -57,7 +92,7 @@ pub fn bring_up_to_date(service: &Service, meta: &[u8]) -> Result<Option<String>
         change.meta.format = 7;
         service.finish(change)?;
     }
-    Ok(note)
+    Ok(())
 }
 
 /// Builds the indexes, and adds the ids of the accounts to the list of changes.
@@ -118,32 +153,12 @@ fn upgrade(service: &Service) -> Result<String> {
         }
         change.batch.put_bytes(&key, value);
     }
-    let kept = set_store_aside(service, now)?;
     let message = format!("the data of {VERSION} was converted");
     change.audit("upgrade", &message);
     change.note("upgraded", "", "", message);
     service.finish(change)?;
     Ok(format!(
-        "The data of {VERSION} was converted; the old store is in {}. On-prem servers synchronize again after their \
-         own upgrade. A new account now needs a registration code, or your approval.",
-        kept.display()
+        "The data of {VERSION} was converted. On-prem servers synchronize again after their own upgrade. A new account \
+         now needs a registration code, or your approval."
     ))
-}
-
-/// Copies the store into a new folder. The keys do not change, so they are not copied.
-fn set_store_aside(service: &Service, now: Millis) -> Result<PathBuf> {
-    let folder = service.dir.join(SET_ASIDE);
-    let io = |source| StoreError::Io { what: format!("setting the store aside in {}", folder.display()), source };
-    let (unfinished, kept) = (folder.join(UNFINISHED), folder.join(machine::rfc3339(now)));
-    if unfinished.exists() {
-        fs::remove_dir_all(&unfinished).map_err(io)?;
-    }
-    DirBuilder::new().recursive(true).mode(0o700).create(&unfinished).map_err(io)?;
-    service.store.copy(&unfinished, Batch::default())?;
-    let keep = || {
-        fs::rename(&unfinished, &kept)?;
-        [&folder, &service.dir].into_iter().try_for_each(|path| File::open(path)?.sync_all())
-    };
-    keep().map_err(io)?;
-    Ok(kept)
 }

@@ -13,6 +13,15 @@ pub fn check(directory: &Path) -> Result<()> {
     inspect(directory).with_context(|| format!("this node cannot use its data directory {}", directory.display()))
 }
 
+/// Gives an existing directory the mode 700. A node that may not change it still serves.
+pub fn restrict(directory: &Path) {
+    if let Err(error) = backup::restrict_to_owner(directory)
+        && error.kind() != ErrorKind::NotFound
+    {
+        tracing::warn!(%error, directory = %directory.display(), "other users can enter the data directory");
+    }
+}
+
 fn inspect(directory: &Path) -> Result<()> {
     let metadata = match std::fs::metadata(directory) {
         Ok(metadata) => metadata,

@@ -91,6 +91,7 @@ pub fn run(path: &Path, check: bool) -> Result<ExitCode> {
     // All files that are created from here on are only for this user, however the node was started.
     rustix::process::umask(Mode::RWXG | Mode::RWXO);
     telemetry::init_queued_logs(LogFormat::Text).context("starting the log")?;
+    data_directory::restrict(&config.data_dir);
     let result = supervise_or_serve(config, path);
     telemetry::flush_logs();
     result

@@ -22,6 +22,7 @@ use ha::observation::finding::Reporter;
 use ha::probing::outside::Prober;
 use ha::probing::{ingress, probe};
 use ha::recovery::digests::{self, Compare};
+use ha::recovery::local_copies;
 use ha::status::alerts;
 use ha::{epoch, timing, twins, upgrade};
 use pki::seal::Sealer;
@@ -139,6 +140,7 @@ impl Running {
 
         self.spawn(|m| async move { ingress::watch(&m.ingress, &m.config.data_dir, &m.identity, &m.replica).await });
         self.spawn(|m| async move { twins::watch(&m.twin_side()).await });
+        self.spawn(|m| async move { local_copies::keep_daily(&m).await });
 
         // Becoming active.
         self.spawn(|m| async move { m.watch_address().await });
@@ -164,7 +166,7 @@ impl Running {
         self.spawn(|m| async move { sealing::keep(&m.certificate, &m.node_tls, &m.replica, &m.store).await });
         self.spawn(|m| async move { alerts::watch(&m).await });
         self.spawn(|m| async move { digests::mark(&m.replica, &m.store).await });
-        self.spawn(|m| async move { upgrade::finish_when_due(&m.replica).await });
+        self.spawn(|m| async move { upgrade::finish_when_due(&m).await });
         self.spawn(|m| async move { certificates::keep_revocation_list(&m.replica, &m.clock).await });
         let upstream = Arc::new(UpstreamKeeper::new(member.ledger(), sealer, member.clock.clone()));
         self.upstream = Some(upstream.clone());

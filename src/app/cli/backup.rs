@@ -3,11 +3,11 @@
 use super::Context;
 use super::console::errln;
 use super::error::CliError;
-use super::files;
 use super::output::{Format, Row, cell, print_one, put, readable_times, time};
+use super::passphrase::PassphraseFile;
 use super::stream;
-use super::terminal::{Yes, ask_secret, is_interactive};
-use backup::{Backup, BackupError, check_passphrase};
+use super::terminal::Yes;
+use backup::{AnyBackup, BackupError, CentralBackup};
 use clap::Subcommand;
 use ha::failover::drill::WARNING;
 use license::{Millis, NewAlert};
@@ -22,7 +22,6 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use tonic::Streaming;
 use web::view::counted;
-use zeroize::Zeroizing;
 
 /// How much of the file is read at a time.
 const PART_BYTES: usize = 64 << 10;
@@ -58,7 +57,7 @@ struct SaveArgs {
     passphrase: PassphraseFile,
 }
 
-/// Verify a backup file; no node is needed.
+/// Verify a backup or a local copy of a server or of central; no node is needed.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
   licraft backup verify licraft.backup
@@ -86,60 +85,6 @@ struct RestoreArgs {
     replace: bool,
     #[command(flatten)]
     yes: Yes,
-}
-
-#[derive(clap::Args, Debug)]
-pub(super) struct PassphraseFile {
-    /// File with the passphrase; - for standard input. Default: prompt on the terminal.
-    #[arg(long, value_name = "FILE")]
-    passphrase_file: Option<PathBuf>,
-}
-
-impl PassphraseFile {
-    pub(super) const fn is_given(&self) -> bool {
-        self.passphrase_file.is_some()
-    }
-
-    /// Reads and checks the passphrase for a new backup.
-    pub(super) fn new_passphrase(&self) -> Result<Zeroizing<String>, CliError> {
-        let passphrase = self.passphrase(true)?;
-        check_passphrase(&passphrase)
-            .map_err(|e| CliError::usage("this passphrase cannot be used for a backup").because(e.to_string()))?;
-        Ok(passphrase)
-    }
-
-    /// Reads the passphrase. A `new` one is asked two times, because a typing error would make the file useless.
-    pub(super) fn passphrase(&self, new: bool) -> Result<Zeroizing<String>, CliError> {
-        if let Some(file) = &self.passphrase_file {
-            let reader = if new { input::secret::phrase } else { input::secret::verbatim };
-            let passphrase = files::read(file, input::secret::MAX_FILE, reader)?;
-            if new {
-                warn_of_several_lines(&passphrase);
-            }
-            return Ok(passphrase);
-        }
-        if !is_interactive() {
-            return Err(
-                CliError::usage("there is no terminal to ask for the passphrase").hint("use --passphrase-file FILE")
-            );
-        }
-        let first = ask_secret("Passphrase: ")?;
-        if new && ask_secret("Repeat the passphrase: ")? != first {
-            return Err(CliError::failed("the two passphrases differ").hint("run the command again"));
-        }
-        Ok(first)
-    }
-}
-
-/// A generated passphrase can have several lines, but a second line may also be a note.
-pub(super) fn warn_of_several_lines(passphrase: &str) {
-    let lines = passphrase.trim().lines().count();
-    if lines > 1 {
-        errln!(
-            "WARNING: the passphrase has {lines} lines, and a restore needs all of them. If a line is only a note, \
-             remove it from the file and run this command again."
-        );
-    }
 }
 
 pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
@@ -226,27 +171,38 @@ pub(super) fn not_written(file: &Path, error: &impl ToString) -> CliError {
         .hint("use a new file name in a directory that you can write to and that has enough space")
 }
 
-pub(super) fn open(file: &Path) -> Result<File, CliError> {
-    File::open(file).map_err(|e| CliError::failed(format!("{} cannot be read", file.display())).because(e.to_string()))
+pub(super) fn open(file: &Path) -> Result<BufReader<File>, CliError> {
+    File::open(file).map(BufReader::new).map_err(|error| super::files::unusable(file, error))
+}
+
+pub(super) fn unusable(file: &Path, why: &impl ToString) -> CliError {
+    CliError::failed(format!("{} cannot be used", file.display())).because(why.to_string())
 }
 
 fn verify(args: &VerifyArgs, context: &Context) -> Result<ExitCode, CliError> {
     let file = &args.file;
-    let input = open(file)?;
-    let passphrase = args.passphrase.passphrase(false)?;
-    let backup = Backup::read(&passphrase, BufReader::new(input)).map_err(|error| {
-        let failed = CliError::failed(format!("{} cannot be used", file.display())).because(error.to_string());
+    if file.is_dir() {
+        let copy = central::read_copy(file).map_err(|error| unusable(file, &error).hint("name one backup file"))?;
+        return verify_central(file, &copy, context);
+    }
+    let mut input = open(file)?;
+    let passphrase = args.passphrase.for_backup(file, &mut input)?;
+    let backup = AnyBackup::read(&passphrase, input).map_err(|error| {
+        let failed = unusable(file, &error);
         match error {
             BackupError::WrongPassphrase => failed.hint("use the passphrase of this backup"),
             BackupError::NotABackup => {
                 failed.hint("check that it is the right file, and unpack it if it is an archive")
             }
             // The error says it.
-            BackupError::UnknownFormat { .. } | BackupError::Older(_) => failed,
+            BackupError::UnknownFormat { .. } | BackupError::Older(_) | BackupError::LocalCopy => failed,
             _ => failed.hint("use another backup"),
         }
     })?;
-    let manifest = calls::manifest_message(backup.manifest);
+    let manifest = match backup {
+        AnyBackup::Server(backup) => calls::manifest_message(backup.manifest),
+        AnyBackup::Central(backup) => return verify_central(file, &backup, context),
+    };
     warn_of_future_time(&manifest);
     if context.format != Format::Table {
         print_one(context.format, &row(&manifest));
@@ -258,14 +214,40 @@ fn verify(args: &VerifyArgs, context: &Context) -> Result<ExitCode, CliError> {
     Ok(ExitCode::SUCCESS)
 }
 
+fn verify_central(file: &Path, backup: &CentralBackup, context: &Context) -> Result<ExitCode, CliError> {
+    let found = central::check_backup(backup).map_err(|error| unusable(file, &error))?;
+    if context.format != Format::Table {
+        let row = Row::new()
+            .with("vendor", cell(found.vendor))
+            .with("fingerprint", cell(found.fingerprint))
+            .with("customers", cell(found.customers))
+            .with("orders", cell(found.orders))
+            .with("servers", cell(found.servers))
+            .with("hasRootKey", cell(found.has_root_key));
+        print_one(context.format, &row);
+        return Ok(ExitCode::SUCCESS);
+    }
+    put(&format!(
+        "{} is valid. It contains the central of {}, {} the root key: {}, {}, {}.\nVendor root fingerprint: {}\n",
+        file.display(),
+        found.vendor,
+        if found.has_root_key { "with" } else { "without" },
+        counted(found.customers, "customer", "customers"),
+        counted(found.orders, "order", "orders"),
+        counted(found.servers, "server", "servers"),
+        found.fingerprint,
+    ));
+    Ok(ExitCode::SUCCESS)
+}
+
 async fn restore(args: RestoreArgs, context: &Context) -> Result<ExitCode, CliError> {
     use restore_backup_request::Part;
-    let input = open(&args.file)?;
+    let mut input = open(&args.file)?;
     if args.replace {
         args.yes.confirm("This stops the node and sets its current data aside. Continue?")?;
     }
     let client = context.client().await?;
-    let passphrase = args.passphrase.passphrase(false)?.to_string();
+    let passphrase = args.passphrase.for_backup(&args.file, &mut input)?.to_string();
     let options = Part::Options(RestoreOptions { passphrase, replace: args.replace });
     let (parts, reading) = parts(input);
     let first = futures::stream::iter([RestoreBackupRequest { part: Some(options) }]);
@@ -306,7 +288,7 @@ async fn restore(args: RestoreArgs, context: &Context) -> Result<ExitCode, CliEr
 
 /// Sends the file in parts, and returns how reading it has ended.
 fn parts(
-    mut input: File,
+    mut input: BufReader<File>,
 ) -> (impl futures::Stream<Item = RestoreBackupRequest> + Send + 'static, tokio::task::JoinHandle<io::Result<()>>) {
     let (tx, rx) = tokio::sync::mpsc::channel(4);
     let reading = tokio::task::spawn_blocking(move || {

@@ -18,6 +18,7 @@ mod print;
 mod registration;
 mod release_date;
 mod restore;
+mod root_key;
 mod server;
 mod service;
 mod start;
@@ -98,6 +99,7 @@ enum Command {
     Token(token::Args),
     Audit(audit::Args),
     IssuingCa(issuing::Args),
+    RootKey(root_key::Args),
     Backup(backup::Args),
     Restore(restore::Args),
     Settings(operate::SettingsArgs),
@@ -112,8 +114,7 @@ struct InitArgs {
     /// The vendor's name, for the certificates.
     #[arg(long, default_value = "Vendor")]
     name: String,
-    /// New file for the private key of the vendor root. Central does not need it to run, so keep it offline. Default:
-    /// root-key.pem in the directory of central; move it away.
+    /// New file for the private key of the vendor root. Default: DIR-root-key.pem, beside central's directory.
     #[arg(long, value_name = "FILE")]
     root_key: Option<PathBuf>,
 }
@@ -181,6 +182,7 @@ async fn dispatch(args: Args, context: &Context) -> Result<(), CliError> {
         Command::Token(args) => token::run(dir, args, format).await,
         Command::Audit(args) => audit::run(dir, args, format).await,
         Command::IssuingCa(args) => issuing::run(dir, args, format).await,
+        Command::RootKey(args) => root_key::run(dir, args, format).await,
         Command::Backup(args) => backup::run(dir, &args, format).await,
         Command::Restore(args) => restore::run(dir, &args, format),
         Command::Settings(args) => operate::settings(dir, args, format).await,
@@ -189,10 +191,9 @@ async fn dispatch(args: Args, context: &Context) -> Result<(), CliError> {
 }
 
 fn init(dir: &Path, args: &InitArgs, format: Format) -> Result<(), CliError> {
-    let made = Service::create(dir, &args.name, args.root_key.as_deref(), &caller(), wall_clock());
-    let service = made.map_err(|e| failed(&e))?;
+    let (service, key) = root_key::create_central(dir, &args.name, args.root_key.as_deref())?;
     let fingerprint = service.keys().fingerprint();
-    let (root, key) = (Keys::root_file(dir), args.root_key.clone().unwrap_or_else(|| Keys::root_key_file(dir)));
+    let root = Keys::root_file(dir);
     if format != Format::Table {
         let path = |p: &Path| cell(p.display().to_string());
         let row = Row::new().with("fingerprint", cell(fingerprint)).with("vendorRoot", path(&root));
@@ -202,8 +203,8 @@ fn init(dir: &Path, args: &InitArgs, format: Format) -> Result<(), CliError> {
     put(&format!(
         "Vendor root:  {}\nFingerprint:  {fingerprint}\nRoot key:     {}\n\n\
          Give the vendor root's file to on-prem servers and products, and publish its fingerprint.\n\
-         Central does not need the root key to run: move it to a safe place off this machine. It is needed again only for \
-         `licraft central issuing-ca rollover`, and for `licraft central restore` without a backup.\n",
+         Copy the root key to a safe place off this host, then run `licraft central root-key confirm COPY`. You need it \
+         for `licraft central issuing-ca rollover`, and for `licraft central restore` without a backup.\n",
         root.display(),
         key.display(),
     ));
@@ -283,7 +284,10 @@ async fn answer(dir: &Path, args: &AnswerArgs, format: Format) -> Result<(), Cli
 /// Carries out `request` on the store, or sends it to the central that is using the store.
 async fn ask(dir: &Path, request: Request) -> Result<Reply, CliError> {
     match open(dir).await {
-        Ok(service) => service.request(&caller(), request).map_err(|e| failed(&e)),
+        Ok(service) => {
+            // A central that only answers files has no job that would do this.
+            service.keep_local_copy().and_then(|()| service.request(&caller(), request)).map_err(|e| failed(&e))
+        }
         Err(CentralError::Store(StoreError::Locked(_))) if !nobody_serves(dir) => {
             serve::request(dir, &request).await.map_err(serve_failed)
         }

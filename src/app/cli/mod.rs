@@ -39,6 +39,7 @@ mod links;
 mod node;
 mod notice;
 mod output;
+mod passphrase;
 mod password;
 mod place;
 mod privacy;

@@ -53,7 +53,7 @@ enum Verb {
 const COLUMNS: &[&str] = &["key", "value", "description"];
 
 /// The value itself, or the content of `@FILE`.
-pub(super) fn given(key: &str, value: String) -> Result<String, CliError> {
+pub(super) fn given(_key: &str, value: String) -> Result<String, CliError> {
     let Some(file) = value.strip_prefix('@') else {
         // The server cannot tell a file name from a password or a message.
         if std::path::Path::new(&value).is_file() {
@@ -62,11 +62,7 @@ pub(super) fn given(key: &str, value: String) -> Result<String, CliError> {
         }
         return Ok(value);
     };
-    let content = super::files::read(file.as_ref(), input::pem::MAX_FILE, input::pem::or_text)?;
-    if key == "backup-passphrase" {
-        super::backup::warn_of_several_lines(&content);
-    }
-    Ok(content)
+    super::files::read(file.as_ref(), input::pem::MAX_FILE, input::pem::or_text)
 }
 
 /// A secret is deleted with the address that it belongs to, so that it is never sent to another server.

@@ -59,7 +59,9 @@ pub struct Vendor {
 
 impl Vendor {
     pub fn create(plan: &Plan, caller: Caller, clock: Clock) -> Result<Self> {
-        Ok(Self { central: Service::create(&plan.central_dir(), "Example Vendor", None, &caller, clock)?, caller })
+        let root_key = plan.dir.join("central-root-key.pem");
+        let central = Service::create(&plan.central_dir(), "Example Vendor", Some(&root_key), &caller, clock)?;
+        Ok(Self { central, caller })
     }
 
     pub fn ask(&self, request: Request) -> Result<Reply> {

@@ -6,7 +6,6 @@ use super::{Plan, Record, Reply, Request, if_match, once};
 use crate::access::{
     create_token, create_user, delete_user, list_tokens, list_users, reset_totp, revoke_token, set_password,
 };
-use crate::backups::back_up;
 use crate::customers::{
     customer_history, delete_account, delete_virtual_account, list_accounts, list_customers, list_renewals, move_site,
     rename_account, rename_virtual_account, set_details, show_customer,
@@ -19,6 +18,7 @@ use crate::import::import_file;
 use crate::issuing::show_issuing;
 use crate::public_url::public_url;
 use crate::refusal::{Result, refused};
+use crate::root_key_copies::{confirm_copy, note_place};
 use crate::sales::{
     OldLicense, apply_order, entitle, follow_catalog, list_catalog, list_changes, list_subscriptions, load_book,
     order_book, remove_from_catalog, set_catalog, set_old_license, set_policy, show_order, show_subscription,
@@ -241,7 +241,8 @@ plans! { |snapshot, caller, change| {
         let AuditCheck { first, last, head, fault, why } = verify_audit(snapshot)?;
         Ok(Reply::AuditVerdict { first, last, head, fault, why })
     }),
-    Self::BackUp { to } => write(Operators, back_up(snapshot, to)).audit("backup", to.to_string_lossy()),
+    Self::RootKeyMoved { to } => write(Operators, Ok(note_place(to, change))).audit("root-key-move", to),
+    Self::RootKeyCopied { to } => write(Operators, confirm_copy(snapshot, to, change)).audit("root-key-confirm", to),
     Self::ShowIssuing => write(Operators, show_issuing(snapshot).map(Reply::Issuing)),
     Self::UseIssuing { .. } => write(Operators, only_for_the_service()),
 } else {

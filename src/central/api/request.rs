@@ -11,7 +11,6 @@ use crate::store::CustomerDetails;
 use documents::Digest;
 use orders::{Booking, FindOrders, OrderRow, SetLicense, SetPolicy};
 use serde::{Deserialize, Serialize};
-use std::path::PathBuf;
 
 /// A request to central. Its JSON must never change, because stored idempotency keys are bound to it. `json.rs`
 /// explains the names with a slash.
@@ -320,9 +319,13 @@ pub enum Request {
     PublicUrl,
     /// Replies with what an operator must act on, such as backups that are off.
     Warnings,
-    /// Copies central into a new folder.
-    BackUp {
-        to: PathBuf,
+    /// Records the file to which the caller has moved the root key.
+    RootKeyMoved {
+        to: String,
+    },
+    /// Records that the caller has checked a copy of the root key.
+    RootKeyCopied {
+        to: String,
     },
     VerifyAudit,
     /// Lists the entries after this number, oldest first. The number of entries in one answer is limited.

@@ -1,4 +1,4 @@
-//! Starts the daily backup.
+//! Starts the daily backup and the local copy.
 
 use crate::backups::back_up_daily;
 use crate::shared::Shared;
@@ -15,7 +15,11 @@ pub async fn run_daily_backups(shared: Shared) {
             continue;
         }
         last = Some((Instant::now(), inputs));
-        if let Err(problem) = shared.run(move |service| back_up_daily(service, &settings)).await {
+        let saved = shared.run(move |service| {
+            service.keep_local_copy()?;
+            back_up_daily(service, &settings)
+        });
+        if let Err(problem) = saved.await {
             tracing::error!(error = problem.detail, "the result of the daily backup was not recorded");
         }
     }

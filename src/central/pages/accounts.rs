@@ -186,6 +186,8 @@ pub async fn overview(State(app): State<Arc<App>>, Extension(viewer): Extension<
         for warning in warnings.await? {
             shell = shell.part(Some(web::cell::prose(&warning).class("warning line")));
         }
+        let backups = app.read(&viewer, |snapshot, _| crate::warnings::backup_note(snapshot)).await?;
+        shell = shell.part(backups.map(|note| web::cell::prose(&note).class("sub")));
         shell = hosting::warn(&app, &viewer, shell).await?;
         if let Some(steps) = app.read(&viewer, |snapshot, _| first_steps(snapshot)).await? {
             shell.heading = "Get started".into();

@@ -30,7 +30,7 @@ async fn page_of(app: &App, shell: Shell) -> Answer {
     let read = app.shared.read(|snapshot| Ok((load_settings(snapshot)?, last_backup(snapshot)?))).await;
     let (settings, backup) = read.map_err(|problem| refused(&problem))?;
     let state = match (backup.failure, backup.saved) {
-        _ if BACKUP_FOLDER.value(&settings).is_empty() => Cell::from(Badge(Tone::Warn, "No daily backup")),
+        _ if BACKUP_FOLDER.value(&settings).is_empty() => Cell::from(Badge(Tone::Warn, "Only local copies")),
         (Some(why), _) => Cell::from(Badge(Tone::Bad, "Backup failed")).and(prose(&sentence(&why))),
         (None, Some(at)) => Cell::from("Last backup:").and(Time(at)),
         (None, None) => Cell::from("No backup has been saved yet. The first backup starts shortly."),

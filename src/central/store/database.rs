@@ -167,15 +167,6 @@ impl Store {
         self.reader()?.keys(parts)
     }
 
-    /// Creates a store in the existing folder `dir` with the present content of this one, and applies `changes` to it.
-    ///
-    /// # Errors
-    /// When one of the stores fails, or there is already one in `dir`.
-    pub fn copy(&self, dir: &Path, changes: Batch) -> Result<(), StoreError> {
-        let held = self.reader()?.under("")?.into_iter().map(|(key, value)| (key, Some(value)));
-        Self::create(dir)?.commit(Batch(held.chain(changes.0).collect()))
-    }
-
     /// Commits `batch`. Returns only after it is on disk.
     ///
     /// # Errors

@@ -3,8 +3,8 @@
 //! It contains [`MARK`], a format byte, and the lists of files and of records. A list has its count, and then name and
 //! content of each entry, both after their length. Numbers are little-endian u64.
 
-use crate::BackupError;
 use crate::sealed::{Costs, OpenReader, SealWriter};
+use crate::{BackupError, NO_PASSPHRASE};
 use std::io::{self, Read, Write};
 
 /// In the backup of a server, these bytes are the length of the head, which is much lower.
@@ -23,7 +23,16 @@ impl CentralBackup {
     /// # Errors
     /// When it cannot be written.
     pub fn write(&self, passphrase: &str, out: impl Write) -> Result<(), BackupError> {
-        let mut out = SealWriter::new(out, passphrase, Costs::WRITTEN)?;
+        self.write_at(Costs::WRITTEN, passphrase, out)
+    }
+
+    /// Writes a copy that needs no passphrase, for [`crate::LocalCopies`].
+    pub fn write_local_copy(&self, out: impl Write) -> Result<(), BackupError> {
+        self.write_at(Costs::CHEAP, NO_PASSPHRASE, out)
+    }
+
+    fn write_at(&self, costs: Costs, passphrase: &str, out: impl Write) -> Result<(), BackupError> {
+        let mut out = SealWriter::new(out, passphrase, costs)?;
         self.write_unencrypted(&mut out)?;
         Ok(out.finish()?)
     }

@@ -5,14 +5,17 @@
 
 mod central;
 mod daily;
+mod local;
 mod manifest;
 mod sealed;
 mod visibility;
 
 pub use central::CentralBackup;
 pub use daily::Daily;
+pub use local::LocalCopies;
 pub use manifest::{Lag, Manifest, OLDER};
-pub use visibility::{PRIVATE_DIRECTORY, is_private_directory};
+pub use sealed::is_local_copy;
+pub use visibility::{PRIVATE_DIRECTORY, is_on_network, is_private_directory, restrict_to_owner};
 
 use license::State;
 use pki::PkiError;
@@ -30,6 +33,8 @@ use zeroize::{Zeroize, Zeroizing};
 pub const MIN_PASSPHRASE_BYTES: usize = 15;
 /// A longer text is not a passphrase, but the wrong file.
 pub const MAX_PASSPHRASE_BYTES: usize = 1024;
+/// Opens a local copy.
+pub const NO_PASSPHRASE: &str = "";
 
 /// The head has keys, a certificate and the manifest: some kilobytes.
 const MAX_HEAD_BYTES: usize = 64 << 10;
@@ -46,6 +51,12 @@ pub enum BackupError {
     Older(legacy::Error),
     #[error("it has {bytes} bytes, and {MIN_PASSPHRASE_BYTES} to {MAX_PASSPHRASE_BYTES} are needed; use several words")]
     Passphrase { bytes: usize },
+    #[error(
+        "it has {lines} lines, and a note would become part of the passphrase; keep only the line with the passphrase"
+    )]
+    PassphraseLines { lines: usize },
+    #[error("it is a local copy, which is not encrypted; give no passphrase")]
+    LocalCopy,
     #[error("the passphrase is wrong")]
     WrongPassphrase,
     #[error("it is damaged: the file is truncated")]
@@ -100,11 +111,15 @@ impl From<PkiError> for BackupError {
     }
 }
 
-/// Checks that `passphrase` is long enough for a backup, and not too long.
+/// Checks the passphrase for a new backup. Older backups open with whatever they were given.
 ///
 /// # Errors
-/// [`BackupError::Passphrase`].
+/// [`BackupError::Passphrase`] or [`BackupError::PassphraseLines`].
 pub fn check_passphrase(passphrase: &str) -> Result<(), BackupError> {
+    let lines = passphrase.split(['\n', '\r']).filter(|line| !line.trim().is_empty()).count();
+    if lines > 1 {
+        return Err(BackupError::PassphraseLines { lines });
+    }
     match (MIN_PASSPHRASE_BYTES..=MAX_PASSPHRASE_BYTES).contains(&passphrase.len()) {
         true => Ok(()),
         false => Err(BackupError::Passphrase { bytes: passphrase.len() }),
@@ -120,6 +135,24 @@ pub struct Backup {
     /// Issues the server's HTTPS certificate. Products trust this authority.
     pub ca: Arc<Authority>,
     pub state: State,
+}
+
+/// The contents of a backup whose owner is not known beforehand.
+pub enum AnyBackup {
+    Server(Box<Backup>),
+    Central(CentralBackup),
+}
+
+impl AnyBackup {
+    /// # Errors
+    /// See [`BackupError`].
+    pub fn read(passphrase: &str, input: impl Read) -> Result<Self, BackupError> {
+        let mut input = OpenReader::new(input, passphrase)?;
+        if input.starts_with(&central::MARK)? {
+            return CentralBackup::read_unencrypted(input).map(Self::Central);
+        }
+        Ok(Self::Server(Backup::read_decrypted(input)?.into()))
+    }
 }
 
 #[derive(Serialize, Deserialize)]
@@ -173,6 +206,11 @@ impl Backup {
         self.write_at(Costs::WRITTEN, passphrase, out)
     }
 
+    /// Writes a copy that needs no passphrase, for [`LocalCopies`]. Blocks.
+    pub fn write_local_copy(&self, out: impl Write) -> Result<(), BackupError> {
+        self.write_at(Costs::CHEAP, NO_PASSPHRASE, out)
+    }
+
     fn write_at(&self, costs: Costs, passphrase: &str, out: impl Write) -> Result<(), BackupError> {
         let mut out = SealWriter::new(out, passphrase, costs)?;
         let head = Head {
@@ -197,7 +235,10 @@ impl Backup {
     /// # Errors
     /// See [`BackupError`]. In this case nothing is returned.
     pub fn read(passphrase: &str, input: impl Read) -> Result<Self, BackupError> {
-        let mut input = OpenReader::new(input, passphrase)?;
+        Self::read_decrypted(OpenReader::new(input, passphrase)?)
+    }
+
+    fn read_decrypted(mut input: impl Read) -> Result<Self, BackupError> {
         let mut head = match Head::read(&mut input)? {
             Found::Present(head) => head,
             Found::Older(head) => {

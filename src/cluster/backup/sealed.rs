@@ -8,8 +8,10 @@
 //! 2015): the nonce contains the number of the chunk and whether it is the last one. So a chunk that was removed,
 //! repeated, moved or cut off is always detected. Each file has its own salt, and so its own key. The head is
 //! authenticated with every chunk.
+//!
+//! A local copy has the same format with the empty passphrase, so that older releases can restore it too.
 
-use super::BackupError;
+use super::{BackupError, NO_PASSPHRASE};
 use argon2::{Algorithm, Argon2, Params, Version};
 use aws_lc_rs::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use aws_lc_rs::hkdf::{HKDF_SHA256, Salt};
@@ -47,8 +49,7 @@ pub(super) struct Costs {
 impl Costs {
     /// The second recommendation of RFC 9106, section 4, which suits machines of any size: 64 MiB, 3 passes, 4 lanes.
     pub(super) const WRITTEN: Self = Self { memory_kib: 64 << 10, passes: 3, lanes: 4 };
-    /// For tests, which derive many keys.
-    #[cfg(test)]
+    /// For local copies, whose passphrase is no secret, and for tests, which derive many keys.
     pub(super) const CHEAP: Self = Self { memory_kib: 8, passes: 1, lanes: 1 };
     /// The highest costs that are accepted from a file. A forged file could otherwise use all memory, or never end.
     /// They leave room for twice the memory that is written, and fit into the smallest node.
@@ -62,6 +63,15 @@ impl Costs {
         fits.then_some(costs)
             .ok_or_else(|| BackupError::Damaged("its key derivation parameters exceed the limits".into()))
     }
+}
+
+/// Whether the file that begins with `start` is a local copy, which needs no passphrase.
+#[must_use]
+pub fn is_local_copy(start: &[u8]) -> bool {
+    let Some(head) = start.first_chunk::<HEAD_LEN>() else { return false };
+    let fits = |key: Key| pki::equal_secrets(key.check.as_ref(), &head[CHECK_AT..CRC_AT]);
+    Costs::read(head).is_ok_and(|costs| costs == Costs::CHEAP)
+        && Key::derive(NO_PASSPHRASE, Costs::CHEAP, &head[COSTS_END..CHECK_AT]).is_ok_and(fits)
 }
 
 /// The key of one file, and the value that checks the passphrase.
@@ -197,7 +207,8 @@ impl<R: Read> OpenReader<R> {
                 return Ok(Self { input, key, head, chunk: Zeroizing::default(), at: 0, number: 0, last: false });
             }
         }
-        Err(BackupError::WrongPassphrase)
+        // Anybody can write a local copy, so it must not pass for a file that only the passphrase's owner could write.
+        Err(if is_local_copy(&head) { BackupError::LocalCopy } else { BackupError::WrongPassphrase })
     }
 
     /// Reads and decrypts the next chunk.
@@ -225,6 +236,13 @@ impl<R: Read> OpenReader<R> {
         }
         (self.at, self.number, self.last) = (0, self.number + 1, last);
         Ok(())
+    }
+
+    /// Whether the content begins with `mark`. Nothing may have been read yet.
+    pub(super) fn starts_with(&mut self, mark: &[u8]) -> Result<bool, BackupError> {
+        debug_assert_eq!(self.number, 0);
+        self.open()?;
+        Ok(self.chunk.starts_with(mark))
     }
 }
 

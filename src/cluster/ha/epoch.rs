@@ -169,7 +169,7 @@ async fn set_aside(data_dir: &Path, change: &Change, store: Keep) -> Result<()> 
     let (data_dir, change) = (data_dir.to_owned(), change.clone());
     // Do not set the file of the decision aside. If it were restored with the data, the change would run again.
     let kept = tokio::task::spawn_blocking(move || {
-        keep(&data_dir, &change.aside, &change.why, change.aside_kind, store, &[CHANGE])
+        keep(&data_dir, &change.aside, &change.why, change.aside_kind, store, &[CHANGE, backup::LocalCopies::DIRECTORY])
     });
     kept.await?.context("setting the data aside")
 }

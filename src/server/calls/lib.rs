@@ -1,6 +1,7 @@
 //! The gRPC services for the command line, REST and the pages. They check the permissions of the caller, and turn each
 //! call into commands for the ledger or operations of the cluster.
 
+mod backup_reach;
 mod browser_key;
 mod build_info;
 mod caller;
@@ -19,6 +20,7 @@ mod sync_control;
 mod twins;
 mod view;
 
+pub use backup_reach::BackupReach;
 pub use browser_key::browser_key_problem;
 pub use build_info::Build;
 pub use caller::{Called, Caller, Peer, Permit, REQUEST_ID_KEY};

@@ -11,9 +11,7 @@ async fn a_copy_continues_and_assigns_nothing_twice() {
     let mut scene = Scene::new().await;
     let code = code_for(&scene.central, "Lab").await;
     let copy = scene.central.dir.path().join("copy");
-    scene.central.ask(Request::BackUp { to: copy.clone() }).await;
-    let again = serve::request(&scene.central.home(), &Request::BackUp { to: copy.clone() }).await.unwrap_err();
-    assert!(again.to_string().contains("is not empty"), "{again}");
+    scene.central.copy_to(&copy).await;
 
     // After the copy was made, the code is used, and a server synchronizes twice.
     let (_, other, account) = server_with(&scene.central, STRANGER, "Lab", &code);
@@ -45,7 +43,6 @@ async fn a_copy_continues_and_assigns_nothing_twice() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_backup_that_fails_is_reported_and_stops_nothing() {
     let central = Central::start().await;
-    central.refused(Request::BackUp { to: central.home().join("vendor-root.pem/copy") }).await;
     let folder = daily(&central).parent().unwrap().to_owned();
     std::fs::remove_dir_all(folder).unwrap();
     run(&central, &["settings", "set", "backup-keep", "2"]);
@@ -56,6 +53,11 @@ fn run(central: &Central, args: &[&str]) -> String {
     let (status, out, error) = central_cli(&central.home(), args);
     assert_eq!(status, 0, "{error}");
     out
+}
+
+fn verify(args: &[&str]) -> serde_json::Value {
+    let output = crate::cli::licraft().args(["backup", "verify", "-o", "json"]).args(args).assert().success();
+    serde_json::from_slice(&output.get_output().stdout).unwrap()
 }
 
 /// Turns the daily backups on, and waits for the first.
@@ -150,12 +152,18 @@ async fn the_command_saves_an_encrypted_file_whether_central_runs_or_not() {
     std::fs::write(path("passphrase"), PASSPHRASE).unwrap();
     let home = central.home();
     let save = |name: &str| central_cli(&home, &["backup", &path(name), "--passphrase-file", &path("passphrase")]).0;
-    assert_eq!(central_cli(&home, &["backup", &path("no-terminal.backup")]).0, 2);
+    std::fs::write(path("noted"), format!("{PASSPHRASE}\nkept in the safe\n")).unwrap();
+    for options in [&[][..], &["--passphrase-file", &path("noted")]] {
+        let status = central_cli(&home, &[&["backup", &path("any-name")][..], options].concat()).0;
+        assert!(status == 2 && !Path::new(&path("any-name")).exists(), "{options:?}");
+    }
     assert_eq!([save("running"), save("running"), save("missing/file")], [0, 1, 1]);
     central.stop().await;
     assert_eq!(save("stopped"), 0);
     for name in ["running", "stopped"] {
         assert!(!String::from_utf8_lossy(&std::fs::read(path(name)).unwrap()).contains("PRIVATE KEY"));
+        let verified = verify(&[&path(name), "--passphrase-file", &path("passphrase")]);
+        assert_eq!(verified["fingerprint"], central.root().fingerprint());
         let restored = work.path().join(format!("from-{name}"));
         assert_eq!(central_cli(&restored, &["restore", &path(name), "--passphrase-file", &path("passphrase")]).0, 0);
         assert_eq!(central_cli(&restored, &["customer", "list"]), central_cli(&home, &["customer", "list"]));
@@ -163,14 +171,15 @@ async fn the_command_saves_an_encrypted_file_whether_central_runs_or_not() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_overview_and_start_say_while_backups_are_off() {
-    const OFF: &str = "Backups are off";
+async fn the_overview_and_start_say_while_no_backup_leaves_the_host() {
+    const OFF: &str = "No backup leaves this host";
     let central = Central::start().await;
     let mut operator = super::pages::signed_in(&central, &["ann"]).await;
     operator.get("/").await.says(OFF);
     assert!(run(&central, &["start", "--host", "127.0.0.1"]).contains(OFF));
     daily(&central);
-    assert!(!operator.get("/").await.text.contains(OFF));
+    let page = operator.get("/").await;
+    assert!(!page.text.contains(OFF) && page.text.contains("only if you copy"), "{}", page.text);
     assert!(!run(&central, &["start", "--host", "127.0.0.1"]).contains(OFF));
 }
 
@@ -185,4 +194,33 @@ async fn a_new_passphrase_is_followed_by_a_backup_that_it_opens() {
     let opens = |file: &Path| ::backup::CentralBackup::read(NEW, std::fs::File::open(file).unwrap()).is_ok();
     let opened: Vec<_> = files.filter(|file| opens(file)).collect();
     assert!(opened.len() == 1 && first.exists() && opened[0] > first, "{opened:?}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_local_copy_lacks_the_root_key_and_restores_without_a_passphrase() {
+    use std::os::unix::fs::PermissionsExt;
+    let mut central = Central::start().await;
+    central.stop().await;
+    let (home, directory) = (central.home(), central.home().join("backups"));
+    std::fs::copy(home.join("root-key.pem"), home.join("root-key.pem.bak")).unwrap();
+    std::fs::set_permissions(&home, std::fs::Permissions::from_mode(0o755)).unwrap();
+    // One of these was saved while the clock was wrong.
+    std::fs::create_dir_all(&directory).unwrap();
+    std::fs::read_dir(&directory).unwrap().for_each(|file| std::fs::remove_file(file.unwrap().path()).unwrap());
+    let names = ["2020-01-01", "2020-01-02", "2020-01-03", "2999-01-01"].map(|day| format!("daily-{day}.backup"));
+    names.iter().for_each(|name| std::fs::write(directory.join(name), "").unwrap());
+    central.serve().await;
+    let left = || Vec::from_iter(std::fs::read_dir(&directory).unwrap().map(|entry| entry.unwrap().path()));
+    until("the local copy", || left().len() == 3);
+    let copy = left().into_iter().max().unwrap();
+    assert!(directory.join(&names[1]).exists() && directory.join(&names[2]).exists() && !copy.ends_with(&names[3]));
+    let mode = |path: &Path| std::fs::metadata(path).unwrap().permissions().mode() & 0o777;
+    assert_eq!([mode(&home), mode(&copy)], [0o700, 0o600]);
+
+    assert_eq!(verify(&[copy.to_str().unwrap()])["hasRootKey"], false);
+    let restored = Central { dir: tempfile::tempdir().unwrap(), running: None };
+    run(&restored, &["restore", copy.to_str().unwrap()]);
+    assert_eq!(run(&restored, &["catalog", "list"]), run(&central, &["catalog", "list"]));
+    assert_eq!(std::fs::read_dir(restored.dir.path()).unwrap().count(), 1);
+    assert!(!restored.home().join("root-key.pem").exists() && !restored.home().join("root-key.pem.bak").exists());
 }

@@ -174,7 +174,7 @@ fn lost_orders_can_be_replayed_on_any_later_day() {
     ];
     let copy = shop.dir.path().join("copy");
     shop.book(requests[0].1.clone(), json!({})).unwrap();
-    shop.ask(json!({"back-up": {"to": copy}})).unwrap();
+    central::internals::unpack(central::take_backup(&shop.service, &operator(), "a test").unwrap(), &copy).unwrap();
     for (day, action) in &requests {
         shop.go_to(day);
         shop.book(action.clone(), json!({})).unwrap();

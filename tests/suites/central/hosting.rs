@@ -45,7 +45,7 @@ impl Model {
         site.play(
             "write password.txt correct horse battery staple
              central init --name Example-Vendor --root-key root-key.pem
-             central backup copy
+             central backup copy --passphrase-file password.txt
              start primary-node
              init --password-file password.txt
              admin-identity create hosting --role system-administrator --days 366 --out hosting.pem --ca-out ca.pem",
@@ -91,7 +91,8 @@ impl Model {
     fn restore(&mut self, has_backup: bool) {
         self.site.play("stop central");
         std::fs::remove_dir_all(self.site.path("central")).unwrap();
-        self.site.play(if has_backup { "central restore copy" } else { "central restore root-key.pem" });
+        let source = if has_backup { "copy --passphrase-file password.txt" } else { "root-key.pem" };
+        self.site.play(&format!("central restore {source}"));
         self.site.play(SET_UP_CENTRAL);
         self.site.play(SET_CLUSTER);
         for (customer, quantity) in self.sold.clone() {

@@ -148,6 +148,11 @@ impl Central {
         serve::request(&self.home(), &request).await.unwrap()
     }
 
+    /// Makes `to` the directory of a restored central that has not started yet.
+    async fn copy_to(&self, to: &Path) {
+        central::internals::unpack(serve::receive_backup(&self.home(), "a test").await.unwrap(), to).unwrap();
+    }
+
     async fn refused(&self, request: Request) {
         serve::request(&self.home(), &request).await.unwrap_err();
     }
@@ -1017,7 +1022,7 @@ fn the_commands_report_their_changes() {
     let out = ok(&["init", "--name", "Example Vendor"]);
     let root = VendorRoot::from_file(&home.join("vendor-root.pem")).unwrap();
     assert!(out.contains(&format!("Fingerprint:  {}", root.fingerprint())), "{out}");
-    for key in ["root-key.pem", "issuing-ca-1.key", "signer-1.key"] {
+    for key in ["../central-root-key.pem", "issuing-ca-1.key", "signer-1.key"] {
         use std::os::unix::fs::PermissionsExt;
         assert_eq!(std::fs::metadata(home.join(key)).unwrap().permissions().mode() & 0o777, 0o600, "{key}");
     }

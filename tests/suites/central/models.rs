@@ -71,7 +71,7 @@ async fn a_restored_central_gets_the_later_usage_again_and_counts_it_once() {
         scene.report("1", &[record(sequence, amount, now)]);
         scene.sync().await;
         if sequence == 1 {
-            scene.central.ask(Request::BackUp { to: copy.clone() }).await;
+            scene.central.copy_to(&copy).await;
         }
     }
     scene.report("1", &[record(4, 4_000, now)]);

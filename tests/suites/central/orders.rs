@@ -236,7 +236,7 @@ fn the_terms_of_format_1_become_orders_once_also_in_a_backup() {
             batch.put("entitlement\0Example\0Default\0X", &of_customer(json!({"license": license})));
             store.commit(batch).unwrap();
         });
-        assert!(shop.service.upgraded().unwrap().contains("set-aside"));
+        assert!(shop.service.upgraded().unwrap().contains("before-upgrade.backup"));
         let shop = shop.with_store(|_| {});
         assert_eq!(shop.service.upgraded(), None);
         let orders = shop.ask(json!({"order-book": {}})).unwrap();
@@ -257,7 +257,7 @@ fn a_store_of_the_previous_format_is_converted_once() {
         batch.put("meta", &meta);
         store.commit(batch).unwrap();
     });
-    assert!(shop.service.upgraded().unwrap().contains("set-aside"));
+    assert!(shop.service.upgraded().unwrap().contains("before-upgrade.backup"));
     let shop = shop.with_store(|store| {
         assert_eq!(store.get::<Value>("meta").unwrap().unwrap()["format"], central::STORE_FORMAT);
     });

@@ -50,7 +50,7 @@ async fn accounts_with_later_keys_or_a_later_registration_keep_their_pins() {
     // From version 11 on, a server needs no code after a restore.
     scene.ledger.must(Command::UseDataVersion { version: 10 });
     let copy = scene.central.dir.path().join("copy");
-    scene.central.ask(Request::BackUp { to: copy.clone() }).await;
+    scene.central.copy_to(&copy).await;
     let second = request_account(&scene.ledger, "SECOND", "Lab");
     admit(&scene.central.home(), &scene.node, second).await.unwrap();
     renewed_pins(&scene, scene.account).await;
@@ -179,7 +179,7 @@ fn a_product_and_its_transfer_outlive_a_backup_that_lacks_the_whole_server() {
         "write password.txt correct horse battery staple
          central init --name Vendor --root-key root-key.pem
          central catalog set S --name S --overage refuse --yes
-         central backup copy
+         central backup copy --passphrase-file password.txt
          {SALE}
          start primary-node
          init --password-file password.txt
@@ -195,7 +195,7 @@ fn a_product_and_its_transfer_outlive_a_backup_that_lacks_the_whole_server() {
     ));
     site.pass_a_day();
     std::fs::remove_dir_all(site.path("central")).unwrap();
-    std::fs::rename(site.path("copy"), site.path("central")).unwrap();
+    site.play("central restore copy --passphrase-file password.txt");
     // The new common name and the restart make the product meet a certificate from the restored central.
     site.play(&format!(
         "central issuing-ca rollover --root-key root-key.pem --yes

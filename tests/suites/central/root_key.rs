@@ -88,7 +88,7 @@ async fn after_any_restore_each_server_gets_its_own_licenses_without_an_invitati
         let (root, mut customers, mut replaced) = (central.root(), Vec::new(), Vec::new());
         for (round, id) in ["cus_1", "cus_2", "cus_3"].into_iter().enumerate() {
             let copy = format!("copy-{round}");
-            run(&central, &format!("backup {}", path(&central, &copy)));
+            central.copy_to(path(&central, &copy).as_ref()).await;
             sell(&central, id, random.random_range(1..100));
             customers.push(Customer::connect(&central, id).await);
             // The vendor replaces a server, whose old copy keeps running.
@@ -162,7 +162,7 @@ async fn a_server_waits_for_its_customer_and_cannot_claim_another() {
 async fn an_air_gapped_server_with_newer_keys_reconnects_by_files() {
     let mut scene = Scene::new().await;
     scene.ledger.must(Command::UseDataVersion { version: DATA_VERSION });
-    run(&scene.central, &format!("backup {}", path(&scene.central, "copy")));
+    scene.central.copy_to(path(&scene.central, "copy").as_ref()).await;
     replace_keys(&scene);
     scene.node.synchronize(scene.account, "admin").await.unwrap();
     restore(&mut scene.central, "copy").await;
@@ -252,4 +252,66 @@ async fn what_root_creates_belongs_to_the_owner_of_the_directory() {
         assert_eq!(owner(&file), owner(&central.home()), "{file:?}");
     }
     assert_eq!(owner(outside.as_ref()), owner(key.as_ref()));
+}
+
+const READABLE: &str = "root-key move";
+const SINGLE: &str = "root-key confirm";
+
+/// Whether the command accepts `copy`, which reaches it through a pipe, as from another host.
+fn confirms(central: &Central, copy: Vec<u8>) -> bool {
+    let command = crate::cli::licraft().args(["central", "root-key", "confirm", "-", "--dir"]).arg(central.home());
+    command.stdin(copy).assert().get_output().status.success()
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_new_root_key_is_outside_the_directory_and_central_alerts_until_it_has_a_copy() {
+    let mut central = Central { dir: tempfile::tempdir().unwrap(), running: None };
+    let key = json_of(&central, "init --name Vendor")["vendorRootKey"].as_str().unwrap().to_owned();
+    assert!(!Path::new(&key).starts_with(central.home()), "{key}");
+    assert_eq!(std::fs::metadata(&key).unwrap().mode() & 0o777, 0o600);
+    central.serve().await;
+    let mut operator = super::pages::signed_in(&central, &["ann"]).await;
+    let page = operator.get("/").await.text;
+    assert!(page.contains(SINGLE) && page.contains(&key) && !page.contains(READABLE), "{page}");
+
+    // Neither the original, nor a copy on the same disk, nor the key of another central is a saved copy.
+    let beside = path(&central, "beside.pem");
+    std::fs::copy(&key, &beside).unwrap();
+    for file in [&key, &beside] {
+        assert_eq!(central_cli(&central.home(), &["root-key", "confirm", file]).0, 1, "{file}");
+    }
+    let other = Central::start().await;
+    assert!(!confirms(&central, std::fs::read(other.home().join("root-key.pem")).unwrap()));
+    operator.get("/").await.says(SINGLE);
+    assert!(confirms(&central, std::fs::read(&key).unwrap()));
+    assert!(!operator.get("/").await.text.contains(SINGLE));
+
+    // A new central in the same place leaves the old key alone.
+    lose(&mut central).await;
+    assert_ne!(json_of(&central, "init --name Vendor")["vendorRootKey"], key);
+    assert_eq!(std::fs::read(key).unwrap(), std::fs::read(beside).unwrap());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn one_command_moves_the_root_key_out_of_the_directory_and_a_restore_keeps_it_out() {
+    let mut central = Central::start().await;
+    let (inside, outside) = (central.home().join("root-key.pem"), path(&central, "central-root-key.pem"));
+    let key = std::fs::read(&inside).unwrap();
+    let (backup, passphrase) = (path(&central, "saved"), path(&central, "passphrase"));
+    std::fs::write(&passphrase, "correct horse battery staple").unwrap();
+    run(&central, &format!("backup {backup} --passphrase-file {passphrase}"));
+    assert!(run(&central, "start --host 127.0.0.1").contains(READABLE));
+    for refused in [&passphrase, &path(&central, "central/other.pem"), &path(&central, "missing/key.pem")] {
+        assert_eq!(central_cli(&central.home(), &["root-key", "move", refused]).0, 1, "{refused}");
+    }
+
+    run(&central, "root-key move");
+    assert!(!inside.exists() && std::fs::read(&outside).unwrap() == key);
+    let said = run(&central, "start --host 127.0.0.1");
+    assert!(!said.contains(READABLE) && said.contains(SINGLE), "{said}");
+
+    lose(&mut central).await;
+    std::fs::remove_file(&outside).unwrap();
+    run(&central, &format!("restore {backup} --passphrase-file {passphrase}"));
+    assert!(!inside.exists() && std::fs::read(&outside).unwrap() == key);
 }

@@ -288,7 +288,9 @@ def check_replay_after_restore(url):
         cancelled = paid_year()
     with tempfile.TemporaryDirectory() as directory:
         backup = f"{directory}/backup"
-        subprocess.run([LICRAFT, "central", "backup", backup, "--dir", CENTRAL_DIR], check=True, capture_output=True)
+        for verb, central in ("backup", CENTRAL_DIR), ("restore", backup):
+            command = [LICRAFT, "central", verb, f"{backup}.file", "--passphrase-file", "-", "--dir", central]
+            subprocess.run(command, input=b"correct horse battery staple", check=True, capture_output=True)
         with live(url):
             renewed.renew().pay()
             cancelled.cancel()

@@ -1,5 +1,6 @@
 //! Tests the command line as users run it: the real binary with an admin service in this process.
 
+mod backups;
 mod failures;
 pub mod fake;
 mod monitoring;

@@ -1,7 +1,7 @@
 //! Today's program keeps the data of release 0.1 in its version until the upgrade is finished.
 
 use super::story;
-use testkit::pins::{RELEASES, Site};
+use testkit::pins::{NODES, RELEASES, Site};
 use testkit::wait::until;
 
 /// A running site, and when its upgrade finishes.
@@ -15,6 +15,14 @@ fn upgraded() -> (Site, String) {
         finishes.is_some()
     });
     (site, finishes.unwrap())
+}
+
+/// The node that has finished the upgrade has the data in its old format.
+fn assert_copy_from_before(site: &Site) {
+    let files = NODES.map(|node| site.path(node).join("backups/before-upgrade.backup"));
+    let copy = files.iter().find_map(|file| std::fs::File::open(file).ok()).expect("a copy from before the upgrade");
+    assert_eq!(backup::Backup::read("", copy).unwrap().state.data_version(), 2);
+    assert!(!site.path("witness/backups").exists());
 }
 
 #[track_caller]
@@ -48,6 +56,7 @@ fn what_needs_the_new_data_waits_for_the_operator_and_says_so() {
          until upgrade=null ha status",
     );
     site.play(&new.join("\n"));
+    assert_copy_from_before(&site);
 }
 
 #[test]
@@ -62,4 +71,5 @@ fn the_period_outlives_restarts_and_a_change_of_the_active_node() {
         "start primary-node secondary-node witness\nuntil cluster=normal ha status\nuntil upgrade=null ha status",
     );
     assert!(site.json("event list").to_string().contains("An older licraft can no longer read"));
+    assert_copy_from_before(&site);
 }

@@ -127,15 +127,22 @@ fn a_printed_command_has_the_name_as_a_shell_reads_it() {
 }
 
 #[test]
-fn a_passphrase_with_a_second_line_gets_a_warning() {
+fn a_passphrase_with_a_second_line_opens_old_backups_but_makes_no_new_one() {
+    const WORDS: &str = "correct horse battery";
+    const LINES: &str = "correct horse battery\nkept in the safe";
     let node = Node::with_account();
-    let secret = file(&node, "secret", "correct horse battery\nkept in the safe\n");
-    let backup = node.dir.path().join("saved");
-    let saved = node.run(&["backup", "save", backup.to_str().unwrap(), "--passphrase-file", &secret]);
+    let secret = file(&node, "secret", format!("{LINES}\n"));
+    let path = node.dir.path().join("saved");
+    let save = |secret: &str| node.run(&["backup", "save", path.to_str().unwrap(), "--passphrase-file", secret]);
     let set = node.run(&["settings", "set", "backup-passphrase", &format!("@{secret}")]);
-    for run in [saved, set] {
-        assert!(stderr(&run.success()).contains("the passphrase has 2 lines"));
+    for run in [save(&secret), set] {
+        assert!(stderr(&run.failure()).contains("2 lines") && !path.exists());
     }
+
+    save(&file(&node, "one line", WORDS)).success();
+    let mut old = Vec::new();
+    Backup::read(WORDS, std::fs::File::open(&path).unwrap()).unwrap().write(LINES, &mut old).unwrap();
+    node.run(&["backup", "verify", &file(&node, "old", old), "--passphrase-file", &secret]).success();
 }
 
 #[test]

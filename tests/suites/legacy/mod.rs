@@ -161,15 +161,15 @@ fn a_backup_verifies_and_restores() {
 #[test]
 fn centrals_folder_opens_once_with_all_records_and_its_old_store_is_kept() {
     let site = Site::committed();
-    site.shell("mkdir -p central/set-aside/unfinished; echo half > central/set-aside/unfinished/store.redb");
+    site.shell("mkdir central/backups; echo half > central/backups/before-upgrade.backup1.unfinished");
     shown::compare(&site.shown["central"], Words::Then, |words| {
         let words = words.replace("account list", "customer list").replace("order list", "order changes");
         site.json(&format!("central --dir central {words}"))
     });
     site.json("central --dir central audit verify");
-    let kept: Vec<_> = fs::read_dir(site.path("central/set-aside")).unwrap().map(|kept| kept.unwrap().path()).collect();
-    assert_eq!(kept.len(), 1, "{kept:?}");
-    let meta = central::Store::open(&kept[0]).unwrap().bytes("meta").unwrap().unwrap();
+    assert!(!site.path("central/backups/before-upgrade.backup1.unfinished").exists());
+    site.json("central --dir before restore central/backups/before-upgrade.backup");
+    let meta = central::Store::open(&site.path("before")).unwrap().bytes("meta").unwrap().unwrap();
     assert!(!String::from_utf8(meta).unwrap().contains("copy"), "it is the old store");
 
     let central = site.central();

@@ -75,14 +75,14 @@ impl Site {
         );
     }
 
-    /// The checksum of each file below a folder, without the data that is set aside in it.
+    /// The checksum of each file below a folder, without the data that is set aside or copied in it.
     pub fn files(&self, folder: &str) -> BTreeMap<String, u32> {
         let mut files = BTreeMap::new();
         for entry in fs::read_dir(self.path(folder)).unwrap() {
             let (path, name) = entry.map(|entry| (entry.path(), entry.file_name().into_string().unwrap())).unwrap();
             if path.is_file() {
                 files.insert(name, crc32c::crc32c(&fs::read(path).unwrap()));
-            } else if name != "set-aside" {
+            } else if name != "set-aside" && name != "backups" {
                 let below = self.files(&format!("{folder}/{name}"));
                 files.extend(below.into_iter().map(|(file, sum)| (format!("{name}/{file}"), sum)));
             }

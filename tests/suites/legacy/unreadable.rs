@@ -91,7 +91,8 @@ fn centrals_folder_and_its_backup_are_newer_or_damaged() {
     put("old", "server\0broken", "{");
     names(&list("old"), &["older", "damaged"]);
 
-    site.json("central --dir central backup good");
+    site.json("central --dir central customer list");
+    site.shell("cp -a central good");
     let renew = || site.shell("rm -rf copy; cp -a good copy");
     let terms = r#"{"license":{"terms":[{"billing":"barter"}]}}"#;
     for (key, value, what) in [

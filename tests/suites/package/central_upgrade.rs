@@ -49,9 +49,8 @@ fn each_release_reads_the_store_of_the_other_after_a_kill() {
     assert!(customers.contains("Before") && customers.contains("After"), "{customers}");
 
     // A rollback opens the copy that today's redb has written.
-    let copy = std::fs::read_dir(site.path("central/set-aside")).unwrap().next().unwrap().unwrap().path();
-    std::fs::copy(copy.join("store.redb"), site.path("central/store.redb")).unwrap();
-    let rolled_back = customers_at(&site, &older, &site.path("central"));
+    site.play("central restore central/backups/before-upgrade.backup --dir rolled-back");
+    let rolled_back = customers_at(&site, &older, &site.path("rolled-back"));
     let customers = String::from_utf8_lossy(&rolled_back.stdout);
     assert!(customers.contains("Before") && !customers.contains("After"), "{rolled_back:?}");
 }

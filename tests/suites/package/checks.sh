@@ -57,7 +57,7 @@ runs_central() {
     host sh -ec "$(grep -m1 '^licraft central start' docs/tutorial.md) --root-key /root/root-key.pem"
     central_serves central.example.com:9444
     host licraft central customer list
-    host licraft central backup /var/backups/licraft-central/first
+    host sh -c "echo four quite unrelated words | licraft central backup /root/first --passphrase-file -"
     host licraft central issuing-ca rollover --yes --root-key /root/root-key.pem
     not as_user licraft test -r /var/lib/licraft-central
     host sh -c "echo 'OPTIONS=--listen 0.0.0.0:9445 --host other.example.com' >/etc/licraft/central.env"

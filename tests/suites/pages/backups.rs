@@ -165,3 +165,15 @@ async fn one_backup_is_checked_at_a_time() {
         assert!(Instant::now() < deadline, "the next request is never accepted");
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_overview_says_when_no_backup_leaves_the_host() {
+    const NONE: &str = "No backup leaves this host";
+    let gui = Gui::new();
+    let cookie = gui.sign_in("admin", PASSWORD).await;
+    gui.get("/", &cookie).await.says(NONE);
+    gui.fill("TEST");
+    gui.get("/", &cookie).await.says(NONE);
+    gui.save(&cookie).await;
+    assert!(!gui.get("/", &cookie).await.text().contains(NONE));
+}

@@ -183,7 +183,8 @@ impl Rig {
 
     pub fn back_up(&self) -> PathBuf {
         let to = self.dir.path().join(self.now().to_string());
-        self.ask(Request::BackUp { to: to.clone() });
+        let backup = central::take_backup(&self.central, &Caller::operator("shop"), "a test").unwrap();
+        central::internals::unpack(backup, &to).unwrap();
         to
     }
 

@@ -1,25 +1,23 @@
 //! `licraft central backup`. This command writes the backup, because the service has its own view of the file system.
 
-use super::super::backup::{Partial, PassphraseFile, not_written};
+use super::super::backup::{Partial, not_written};
 use super::super::error::CliError;
 use super::super::output::Format;
+use super::super::passphrase::PassphraseFile;
 use super::print::done;
-use super::{ask, caller, failed, nobody_serves, open, serve_failed};
+use super::{caller, failed, nobody_serves, open, serve_failed};
 use backup::CentralBackup;
-use central::admin::{Reply, Request};
+use central::admin::Reply;
 use central::{CentralError, StoreError, serve};
 use std::path::{Path, PathBuf};
 
 /// Save an encrypted backup of central with its keys, even while central runs.
-///
-/// Any name that does not end in .backup is a directory, unless you give --passphrase-file. It gets an unencrypted
-/// copy. `licraft central restore` reads both kinds.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
   licraft central backup central.backup
   licraft central backup central-$(date +%F).backup --passphrase-file passphrase.txt")]
 pub struct Args {
-    /// New file for the backup, or a new or empty directory.
+    /// New file for the backup.
     to: PathBuf,
     #[command(flatten)]
     passphrase: PassphraseFile,
@@ -28,13 +26,7 @@ pub struct Args {
 pub async fn run(dir: &Path, args: &Args, format: Format) -> Result<(), CliError> {
     let to = std::path::absolute(&args.to)
         .map_err(|error| CliError::usage("this is not a valid path").because(error.to_string()))?;
-    let is_named_as_file = to.extension().is_some_and(|end| end == "backup") && !to.is_dir();
-    let message = if is_named_as_file || args.passphrase.is_given() {
-        save_file(dir, &to, &args.passphrase).await?
-    } else {
-        central::write_copy(receive(dir, &to).await?, &to).map_err(|error| failed(&error))?
-    };
-    done(format, Reply::Done(message))
+    done(format, Reply::Done(save_file(dir, &to, &args.passphrase).await?))
 }
 
 async fn save_file(dir: &Path, file: &Path, passphrase: &PassphraseFile) -> Result<String, CliError> {
@@ -62,24 +54,8 @@ async fn receive(dir: &Path, destination: &Path) -> Result<CentralBackup, CliErr
     match open(dir).await {
         Ok(service) => central::take_backup(&service, &caller(), &destination).map_err(|error| failed(&error)),
         Err(CentralError::Store(StoreError::Locked(_))) if !nobody_serves(dir) => {
-            match serve::receive_backup(dir, &destination).await.map_err(serve_failed)? {
-                Some(backup) => Ok(backup),
-                None => receive_from_older_release(dir).await,
-            }
+            serve::receive_backup(dir, &destination).await.map_err(serve_failed)
         }
         Err(error) => Err(failed(&error)),
     }
-}
-
-/// An upgrade of the package leaves the old service running. It can only write a copy itself, and its own directory is
-/// the one place that both it and this command are sure to see.
-async fn receive_from_older_release(dir: &Path) -> Result<CentralBackup, CliError> {
-    let cannot = |error: std::io::Error| CliError::failed("the copy cannot be fetched").because(error.to_string());
-    let copy = std::path::absolute(dir).map_err(cannot)?.join(format!("copy-{:032x}", pki::random::u128()));
-    let written = ask(dir, Request::BackUp { to: copy.clone() }).await;
-    let backup = written.and_then(|_| central::read_copy(&copy).map_err(|error| failed(&error)));
-    if copy.exists() {
-        std::fs::remove_dir_all(&copy).map_err(cannot)?;
-    }
-    backup
 }

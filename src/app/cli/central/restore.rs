@@ -1,17 +1,19 @@
 //! `licraft central restore`.
 
-use super::super::backup::{PassphraseFile, open};
+use super::super::backup::{open, unusable};
 use super::super::error::CliError;
 use super::super::files;
 use super::super::output::Format;
+use super::super::passphrase::PassphraseFile;
 use super::print::done;
+use super::root_key;
 use super::{DEFAULT_DIR, caller, failed};
 use backup::CentralBackup;
+use central::RootKeyError;
 use central::admin::Reply;
-use central::{RootKeyError, Service};
 use machine::wall_clock;
 use pki::ca::Authority;
-use std::io::{BufRead, BufReader};
+use std::io::BufRead;
 use std::path::{Path, PathBuf};
 use zeroize::Zeroizing;
 
@@ -26,7 +28,7 @@ const ROOT_SOURCES: &str =
 
 The root key brings back no customers or sales, but servers and products trust the new central.")]
 pub struct Args {
-    /// The backup file, the directory of an unencrypted copy, or the file with the root key.
+    /// A backup, a local copy, the file with the root key, or a directory that release 0.7.0 or older has saved.
     file: PathBuf,
     #[command(flatten)]
     passphrase: PassphraseFile,
@@ -43,31 +45,28 @@ enum Source {
 pub fn run(dir: &Path, args: &Args, format: Format) -> Result<(), CliError> {
     let (restored, missing) = match read(args)? {
         Source::Backup(backup) => (
-            Service::restore(backup, dir, wall_clock()),
+            central::restore_backup(backup, dir, wall_clock()).map(|restored| restored.fingerprint),
             "Enter the sales and revocations since the backup, or let the billing system replay them.",
         ),
         Source::RootKey(root) => (
-            central::restore_from_root(dir, &root, &caller(), wall_clock()),
+            central::restore_from_root(dir, &root, &caller(), wall_clock()).map(|central| central.keys().fingerprint()),
             "Create your users, tokens and catalog. Enter all subscriptions, or let the billing system replay them.",
         ),
     };
-    let fingerprint = restored.map_err(|error| failed(&error))?.keys().fingerprint();
+    let fingerprint = restored.map_err(|error| failed(&error))?;
+    let root_key = root_key::move_after_restore(dir);
     let mut option = String::new();
     if dir != Path::new(DEFAULT_DIR) {
         option = format!(" --dir {}", input::shell::word(dir.to_string_lossy()));
     }
     let message = format!(
-        "Central is restored in {}.\nVendor root fingerprint: {fingerprint}\n\
+        "Central is restored in {}.\nVendor root fingerprint: {fingerprint}\n{root_key}\
          1. Run `licraft central start --host HOST{option}` with its old host name, and point that name at this host.\n\
          2. {missing}\n\
          3. Run `licraft central server resume{option}`. Until then, servers keep the licenses that they have.",
         dir.display()
     );
     done(format, Reply::Done(message))
-}
-
-fn unusable(file: &Path, why: &impl ToString) -> CliError {
-    CliError::failed(format!("{} cannot be used", file.display())).because(why.to_string())
 }
 
 fn read(args: &Args) -> Result<Source, CliError> {
@@ -77,7 +76,7 @@ fn read(args: &Args) -> Result<Source, CliError> {
         return central::read_copy(file).map(Source::Backup).map_err(|error| unusable(file, &error).hint(hint));
     }
     // The file may be a pipe, so it is opened only once. A root key fits into the buffer.
-    let mut input = BufReader::new(open(file)?);
+    let mut input = open(file)?;
     let start = Zeroizing::new(input.fill_buf().map_err(|error| unusable(file, &error))?.to_vec());
     if start.is_empty() {
         return Err(unusable(file, &"it is empty"));
@@ -89,7 +88,7 @@ fn read(args: &Args) -> Result<Source, CliError> {
     if is_pem {
         return Ok(Source::RootKey(read_root_key(&start, args)?.into()));
     }
-    let passphrase = args.passphrase.passphrase(false)?;
+    let passphrase = args.passphrase.for_backup(file, &mut input)?;
     CentralBackup::read(&passphrase, input).map(Source::Backup).map_err(|error| unusable(file, &error))
 }
 
@@ -104,14 +103,8 @@ fn read_root_key(content: &[u8], args: &Args) -> Result<Authority, CliError> {
         pki::bundle::root(text.as_bytes()).map_err(|error| unusable(file, &error))
     };
     let certificate = args.vendor_root.as_ref().map(read_certificate).transpose()?;
-    let root = match central::read_root_key(content, "", certificate.clone()) {
-        Err(RootKeyError::Encrypted) => {
-            central::read_root_key(content, &args.passphrase.passphrase(false)?, certificate)
-        }
-        root => root,
-    };
-    root.map_err(|error| match error {
+    root_key::decrypt(content, certificate, &args.passphrase)?.map_err(|error| match error {
         RootKeyError::NoCertificate => unusable(&args.file, &error).hint(ROOT_SOURCES),
-        error => unusable(&args.file, &error).hint("use the root-key.pem that central created with your vendor root"),
+        error => unusable(&args.file, &error).hint("use the root key that central created with your vendor root"),
     })
 }

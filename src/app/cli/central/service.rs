@@ -11,8 +11,12 @@ const UNIT: &str = "licraft-central.service";
 const START_PATIENCE: Duration = Duration::from_secs(60);
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 
+pub fn has_systemd() -> bool {
+    Path::new("/run/systemd/system").is_dir()
+}
+
 pub fn has_service() -> bool {
-    Path::new("/run/systemd/system").is_dir() && output("systemctl", &["cat", UNIT]).is_ok()
+    has_systemd() && output("systemctl", &["cat", UNIT]).is_ok()
 }
 
 /// What a program prints, or else why it has failed.

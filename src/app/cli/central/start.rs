@@ -5,9 +5,9 @@ use super::super::error::CliError;
 use super::super::files;
 use super::super::output::put;
 use super::service::{has_service, start_service};
-use super::{DEFAULT_DIR, ServeArgs, ask, caller, failed, nobody_serves, open, serve, unexpected};
+use super::{DEFAULT_DIR, ServeArgs, ask, failed, nobody_serves, open, serve, unexpected};
 use central::admin::{PUBLIC_HOST, Reply, Request};
-use central::{CentralError, DEFAULT_PORT, Keys, PublicHost, Service, StoreError};
+use central::{CentralError, DEFAULT_PORT, Keys, PublicHost, StoreError};
 use std::net::{Ipv6Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
@@ -27,8 +27,8 @@ pub struct Args {
     /// The host name or address at which customers reach central, with :PORT if a firewall maps another port to it.
     #[arg(long, value_name = "HOST")]
     host: PublicHost,
-    /// New file for the private key of the vendor root, such as on a removable drive. Default: root-key.pem in the
-    /// directory of central.
+    /// New file for the private key of the vendor root, such as on a removable drive. Default: DIR-root-key.pem,
+    /// beside central's directory.
     #[arg(long, value_name = "FILE")]
     root_key: Option<PathBuf>,
     /// Address and port to listen on. Default: [::]:9444, which is all IPv4 and IPv6 addresses.
@@ -62,21 +62,10 @@ pub async fn run(dir: &Path, args: Args) -> Result<(), CliError> {
 }
 
 fn create(dir: &Path, args: &Args) -> Result<(), CliError> {
-    if let Some(saved) = args.root_key.as_ref().filter(|file| file.exists() && !central::is_unfinished(dir)) {
-        let restore = format!("licraft central restore {}", input::shell::word(saved.to_string_lossy()));
-        let error = CliError::failed(format!("{} already exists", saved.display()));
-        return Err(error.hint(format!("to replace a lost central, run `{restore}`; for a new one, name a new file")));
-    }
     let nameless = || CliError::usage("a new central needs your company's name").hint(ADD_NAME);
     let name = args.name.as_ref().ok_or_else(nameless)?;
-    Service::create(dir, name, args.root_key.as_deref(), &caller(), machine::wall_clock()).map_err(|e| failed(&e))?;
-    let root_key = args.root_key.clone().unwrap_or_else(|| Keys::root_key_file(dir));
-    put(&format!(
-        "Created central in {}.\nMove the root key {} to a safe place off this machine. Central runs without it, and \
-         needs it after a loss of this host.\n",
-        dir.display(),
-        root_key.display()
-    ));
+    let (_, root_key) = super::root_key::create_central(dir, name, args.root_key.as_deref())?;
+    put(&format!("Created central in {}, and its root key in {}.\n", dir.display(), root_key.display()));
     Ok(())
 }
 

@@ -198,7 +198,8 @@ async fn finish(args: &Args, context: &Context, status: &ClusterStatus) -> Resul
         Some(_) => {
             args.yes.confirm("After this, you can roll back only by restoring a backup. Continue?")?;
             ask(false).await?;
-            "The upgrade is finished. Central's data for new features arrives with the next synchronization."
+            "The upgrade is finished. Central's data for new features arrives with the next synchronization.\n\
+            The active node keeps the old data as backups/before-upgrade.backup in its data directory."
         }
     };
     match context.format {

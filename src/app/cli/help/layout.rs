@@ -76,7 +76,7 @@ const OVERVIEWS: &[Overview] = &[
         ],
         listed: &[
             ("Serve customers", "invitation, usage, hosting, import"),
-            ("Operate", "user, token, webhook, settings, restore"),
+            ("Operate", "user, token, webhook, settings, root-key, restore"),
             ("Advanced", "order, entitle, legacy-license, audit, issuing-ca, init, serve"),
         ],
     },

@@ -123,6 +123,13 @@ pub fn forget_keys(data_dir: &Path) -> Result<(), IdentityError> {
     for name in [SEALING_KEY, CA_KEY, NODE_KEY] {
         remove_leftover(&data_dir.join(name))?;
     }
+    // They contain the keys too.
+    let deleted = backup::LocalCopies::of(data_dir).delete();
+    deleted.map_err(|source| IdentityError::Io {
+        what: "deleting the copies in",
+        path: data_dir.to_owned(),
+        source,
+    })?;
     let synced = std::fs::File::open(data_dir).and_then(|dir| dir.sync_all());
     synced.map_err(|source| IdentityError::Io { what: "syncing", path: data_dir.to_owned(), source })
 }

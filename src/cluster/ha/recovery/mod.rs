@@ -2,6 +2,7 @@
 
 pub mod digests;
 pub mod legacy_folder;
+pub mod local_copies;
 pub mod promote;
 pub mod restore;
 pub mod twins;

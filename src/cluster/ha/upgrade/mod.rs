@@ -6,11 +6,17 @@ pub mod restart;
 use crate::commands::commit;
 use crate::member::LocalMember;
 use crate::observation::facts::look;
+use crate::recovery::local_copies::save_before_upgrade;
 use license::{Command, DATA_VERSION, Millis, UPKEEP};
 use machine::Program;
 use net::{AdminError, Kind};
 use operations::{ClusterStatus, Upgrade, operation_event};
 use raft::{Pace, Replica};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The wait after an attempt to finish has failed. Each one may write a copy of the data.
+const AGAIN: Duration = Duration::from_secs(60);
 
 /// What a member reports now. One that does not answer knows no version.
 #[derive(Clone, Debug, Default)]
@@ -76,8 +82,8 @@ pub fn describe(replica: &Replica, status: &mut ClusterStatus) {
 /// `ha upgrade --finish`.
 ///
 /// # Errors
-/// When this node is not active, or another one could not read the data afterwards.
-pub async fn finish(local: &LocalMember, dry_run: bool, actor: &str) -> Result<(), AdminError> {
+/// When this node is not active or cannot save a copy, or another one could not read the data afterwards.
+pub async fn finish(local: &Arc<LocalMember>, dry_run: bool, actor: &str) -> Result<(), AdminError> {
     local.need_active()?;
     let Some(upgrade) = unfinished(&local.replica) else { return Ok(()) };
     if !upgrade.waits_for.is_empty() {
@@ -94,14 +100,21 @@ pub async fn finish(local: &LocalMember, dry_run: bool, actor: &str) -> Result<(
     if dry_run {
         return Ok(());
     }
+    raise_version(local, &upgrade, actor).await?;
     let ledger = local.ledger();
-    commit(&*ledger, actor, Command::UseDataVersion { version: upgrade.new_data_version }).await?;
     let event = operation_event(&ledger.state(), actor, "the end of the upgrade");
     commit(&*ledger, actor, event).await
 }
 
+/// This closes the way back, so it saves a copy first.
+async fn raise_version(local: &Arc<LocalMember>, upgrade: &Upgrade, actor: &str) -> Result<(), AdminError> {
+    save_before_upgrade(local).await?;
+    commit(&*local.ledger(), actor, Command::UseDataVersion { version: upgrade.new_data_version }).await
+}
+
 /// Finishes the upgrade when its period is over, while this node is active.
-pub async fn finish_when_due(replica: &Replica) {
+pub async fn finish_when_due(local: &Arc<LocalMember>) {
+    let replica = &*local.replica;
     let ledger = replica.ledger();
     let mut changes = replica.changes(Pace::Slow);
     while ledger.state().data_version() < DATA_VERSION {
@@ -109,10 +122,10 @@ pub async fn finish_when_due(replica: &Replica) {
         let now = ledger.state().meta().expiry;
         if replica.serves()
             && let Some(due) = unfinished(replica).filter(|upgrade| upgrade.finishes.is_some_and(|at| at <= now))
-            && let Err(error) =
-                commit(&*ledger, UPKEEP, Command::UseDataVersion { version: due.new_data_version }).await
+            && let Err(error) = raise_version(local, &due, UPKEEP).await
         {
-            tracing::warn!(%error, "the upgrade was not finished; this node tries again");
+            tracing::warn!(%error, why = error.why, "the upgrade was not finished; this node tries again");
+            tokio::time::sleep(AGAIN).await;
         }
         changes.next().await;
     }

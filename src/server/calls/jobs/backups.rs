@@ -1,4 +1,4 @@
-//! One backup a day, and one after each change of the keys, into a directory of the active node.
+//! One backup a day, and one after each change of the keys or the passphrase, into a directory of the active node.
 
 use super::backup_keys::{LastBackup, keys_id};
 use crate::Caller;
@@ -7,10 +7,15 @@ use crate::settings::{number, value};
 use anyhow::Result;
 use backup::Daily;
 use license::{
-    Action, AlertKind, AlertValues, EventValues, NewAlert, Place, Rights, Role, Settings, Severity, Text, UPKEEP,
+    Action, AlertKind, AlertValues, EventValues, NewAlert, Place, Rights, Role, Sealed, Settings, Severity, Text,
+    UPKEEP,
 };
 use net::{AdminError, Kind};
+use std::path::PathBuf;
 use std::time::Instant;
+
+/// The first backup of a day, and a passphrase.
+type Opens = (PathBuf, Option<Sealed>);
 
 impl Service {
     pub(crate) async fn refuse_private_directory(_: &crate::Permit, directory: String) -> Result<(), AdminError> {
@@ -40,6 +45,7 @@ impl Service {
     pub(super) async fn back_up_daily(&self) {
         let mut last_backup = LastBackup::default();
         let mut last_attempt: Option<(Instant, _)> = None;
+        let mut current = None;
         loop {
             self.next_turn().await;
             let inputs = (self.state().settings().clone(), last_backup.lacks_keys(&self.state()));
@@ -47,7 +53,8 @@ impl Service {
                 continue;
             }
             let (settings, new_keys) = &inputs;
-            let failed = self.back_up(settings, new_keys.is_some()).await.err().map(|error| failure_alert(&error));
+            let saved = self.back_up(settings, new_keys.is_some(), &mut current).await;
+            let failed = saved.err().map(|error| failure_alert(&error));
             let outdated = last_backup
                 .lacks_keys(&self.state())
                 .map(|_| NewAlert::new("server keys", Severity::Minor, AlertValues::BackupOutdated {}));
@@ -56,19 +63,28 @@ impl Service {
         }
     }
 
-    async fn back_up(&self, settings: &Settings, has_new_keys: bool) -> Result<()> {
+    /// `current` is the last passphrase that was found to open the newest backup, which takes a while to find out.
+    async fn back_up(&self, settings: &Settings, has_new_keys: bool, current: &mut Option<Opens>) -> Result<()> {
         let prefix = format!("licraft-daily-{:.8}-", self.state().meta().server_uid);
         let (folder, day) = (value(settings, "backup-folder"), machine::date(self.state().time(self.now())));
         if folder.is_empty() {
             return Ok(());
         }
+        let passphrase = self.secret(settings, "backup-passphrase")?;
         let mut daily = Daily::new(folder, prefix.clone(), &day);
         if tokio::fs::try_exists(&daily.file).await? {
-            if !has_new_keys {
+            let opens = Some((daily.file.clone(), settings.secrets.get("backup-passphrase").cloned()));
+            if !has_new_keys && *current != opens {
+                let tried = passphrase.clone();
+                let is_current = tokio::task::spawn_blocking(move || daily.newest_opens_with(&tried)).await??;
+                *current = if is_current { opens.clone() } else { None };
+            }
+            if !has_new_keys && *current == opens {
                 return Ok(());
             }
             // The first backup of the day stays, because it may predate a mistake.
-            daily = Daily::new(folder, prefix, format!("{day}_new-keys"));
+            let cause = if has_new_keys { "new-keys" } else { "new-passphrase" };
+            daily = Daily::new(folder, prefix, format!("{day}_{cause}"));
         }
         let node = Caller::new(UPKEEP.to_owned(), Rights::on_server(Role::SystemAdministrator));
         let backup = self.cluster(&node.permit(Action::ManageCluster, Place::Server, &self.state())?).backup().await?;
@@ -77,8 +93,7 @@ impl Service {
             node: Text::new(&backup.manifest.node),
             keys: keys_id(&backup.state),
         };
-        let (passphrase, keep) = (self.secret(settings, "backup-passphrase")?, number(settings, "backup-keep"));
-        let keep = usize::try_from(keep)?;
+        let keep = usize::try_from(number(settings, "backup-keep"))?;
         tokio::task::spawn_blocking(move || daily.save(keep, |file| backup.write(&passphrase, file))).await??;
         let event = saved.command(Severity::Informational, &self.state());
         Ok(self.upkeep(event).await?)

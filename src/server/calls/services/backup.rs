@@ -164,7 +164,7 @@ fn unusable_passphrase(error: BackupError) -> AdminError {
 fn unusable(what: &str, error: &BackupError) -> AdminError {
     let hint = match error {
         BackupError::WrongPassphrase => "use the passphrase of this backup",
-        BackupError::UnknownFormat { .. } | BackupError::Older(_) => "",
+        BackupError::UnknownFormat { .. } | BackupError::Older(_) | BackupError::LocalCopy => "",
         _ => "check it with `licraft backup verify`, or use an older backup",
     };
     AdminError::new(Kind::Invalid, what).because(error.to_string()).hint(hint)

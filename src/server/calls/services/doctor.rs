@@ -1,5 +1,6 @@
 //! Checks on demand: compares the stored totals with new ones, and the replicas with each other.
 
+use crate::backup_reach::BackupReach;
 use crate::build_info::Build;
 use crate::caller::Permit;
 use crate::expiry::Expiry;
@@ -47,9 +48,9 @@ impl Service {
         let counted = state.clone();
         let service = self.clone();
         let findings = tokio::task::spawn_blocking(move || {
-            (counted.check(), first_proof_expiry(&counted), service.expiries(&counted))
+            (counted.check(), first_proof_expiry(&counted), service.expiries(&counted), BackupReach::of(&counted))
         });
-        let (findings, proof_expiry, expiries) =
+        let (findings, proof_expiry, expiries, reach) =
             findings.await.map_err(|_| AdminError::new(Kind::Internal, "the recount ended unexpectedly"))?;
         let status = self.cluster_status().await;
         let pair = status.pair.as_ref().map(|pair| ("pair", survival(pair)));
@@ -64,6 +65,7 @@ impl Service {
             ("alerts", alerts(state.alert_groups(|_| true).iter().filter(|group| !group.is_acknowledged()).count())),
             ("proofs", proofs(proof_expiry, state.time(self.now()))),
             ("expiry dates", next_dates(&expiries, state.time(self.now()))),
+            ("backups", backups(reach)),
         ];
         let check =
             |(name, (result, detail)): (&str, Found)| Check { name: name.into(), result: result.into(), detail };
@@ -128,6 +130,13 @@ fn survival(pair: &proto::admin::Pair) -> Found {
     let survives_nothing = pair.mode == PairMode::Strict.name() && pair.fencing_nodes.len() < 2;
     let detail = format!("{}. {} {}", pair.mode, pair.survives, pair.recommendation);
     (if survives_nothing { CheckResult::Warning } else { CheckResult::Passed }, detail.trim_end().to_owned())
+}
+
+fn backups(reach: BackupReach) -> Found {
+    match reach {
+        BackupReach::Nowhere(detail) => (CheckResult::Warning, detail),
+        BackupReach::Unknown(detail) | BackupReach::AnotherHost(detail) => (CheckResult::Passed, detail),
+    }
 }
 
 fn failed_actions(count: usize) -> Found {

@@ -11,7 +11,7 @@ use axum::extract::{DefaultBodyLimit, Multipart, State as Of};
 use axum::response::Response;
 use axum::{Extension, Router};
 use backup::MAX_PASSPHRASE_BYTES;
-use calls::{backup_data, backup_name};
+use calls::{BackupReach, backup_data, backup_name};
 use http::StatusCode;
 use license::{Action, Millis, Place, State};
 use net::{AdminError, Kind};
@@ -66,6 +66,15 @@ pub fn recorded<'a>(state: &'a State, kind: &str) -> Vec<(Millis, &'a str, &'a S
 pub fn failure(state: &State) -> Option<Cell> {
     let alert = state.alerts().find(|alert| alert.key.kind == license::AlertKind::BackupFailed)?;
     Some(prose(&alert.message).and(&alert.action).class("warning line"))
+}
+
+/// What an administrator should know unless the backups are known to reach another host.
+pub fn reach(state: &State) -> Option<Cell> {
+    match BackupReach::of(state) {
+        BackupReach::Nowhere(text) => Some(prose(&text).class("warning line")),
+        BackupReach::Unknown(text) => Some(prose(&text).class("sub")),
+        BackupReach::AnotherHost(_) => None,
+    }
 }
 
 /// The result of checking a backup.

@@ -42,6 +42,7 @@ struct OverviewPage {
     dates: Vec<(String, Cell)>,
     charts: Vec<Chart>,
     alerts: Vec<Cell>,
+    backups: Option<Cell>,
     /// The query that keeps the chosen virtual account.
     place: String,
 }
@@ -107,7 +108,20 @@ fn page(state: &State, viewer: &Viewer, trouble: Option<(Badge, Cell)>) -> Respo
         _ => group.lead().key.kind == AlertKind::InsufficientLicenses,
     };
     let alerts = to_do(scope, viewer, is_stated);
-    shell.around(|shell| OverviewPage { shell, kinds, table_title, table, denials, dates, charts, alerts, place })
+    let may_back_up = viewer.may(Action::ManageCluster, Place::Server, state);
+    let backups = if may_back_up { super::backups::reach(state) } else { None };
+    shell.around(|shell| OverviewPage {
+        shell,
+        kinds,
+        table_title,
+        table,
+        denials,
+        dates,
+        charts,
+        alerts,
+        backups,
+        place,
+    })
 }
 
 /// The causes of the open alerts, each with its action.

@@ -62,7 +62,7 @@ struct StepsPage {
     standby: bool,
     survives: String,
     backups: bool,
-    backup_failure: Option<Cell>,
+    backup_note: Option<Cell>,
 }
 
 pub async fn steps(app: &App, viewer: &Viewer) -> Response {
@@ -91,10 +91,11 @@ fn steps_page(state: &State, viewer: &Viewer, survives: &str) -> Response {
     let form = form.map(|form| shell.filled(form));
     let backup_failure = super::backups::failure(state);
     let backups = state.settings().named.contains_key("backup-folder") && backup_failure.is_none();
+    let backup_note = backup_failure.or_else(|| super::backups::reach(state));
     let data_nodes = state.members().filter(|member| !member.is_retired() && !member.witness).count();
     let standby = data_nodes > 1 && !state.settings().shared_hosts().is_empty();
     let survives = survives.to_owned();
-    shell.around(|shell| StepsPage { shell, steps, current, form, standby, survives, backups, backup_failure })
+    shell.around(|shell| StepsPage { shell, steps, current, form, standby, survives, backups, backup_note })
 }
 
 async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Response {
