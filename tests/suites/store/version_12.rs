@@ -15,12 +15,16 @@ pub fn requests() -> Vec<Requests> {
     vec![server.requests, defaults(11), defaults(12)]
 }
 
-/// Central sets the time back, in a state with records of every kind.
+/// A clock is behind, and is then set far ahead. An administrator takes the skipped time back, and then central does.
 fn wrong_time(server: &mut Server) {
-    let requested = server.state.now();
-    let time = Millis(requested.0 - 3 * Millis::DAY);
-    server.run_at(time, Command::ConfirmTime { time, requested });
-    assert_eq!(server.state.now(), time);
+    let time = server.state.now();
+    let ahead = time.plus(300 * Millis::DAY);
+    for correction in [Command::AcceptClock { time }, Command::ConfirmTime { time, requested: ahead }] {
+        server.run_at(Millis(0), Command::PassTime);
+        server.run_at(ahead, Command::PassTime);
+        server.run_at(time, correction);
+        assert_eq!(server.state.now(), time);
+    }
 }
 
 /// What version 12 decides differently for a customer who has set no option.

@@ -239,6 +239,7 @@ impl Apply<'_> {
                 pool.last_day = usage.row(&(pool.va, pool.license)).and_then(|history| history.days().last());
             }
             present.date(&mut pool.out_of_compliance_since);
+            present.date([&mut pool.excess_grew]);
             present.date(pool.excess.as_mut().map(|excess| &mut excess.since));
         });
     }
