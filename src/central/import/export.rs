@@ -161,7 +161,10 @@ fn from_json(text: &str) -> Result<Vec<Record>, String> {
         texts.chain(&order.external_id).chain(&order.contact).map(String::len).sum::<usize>() * order.lines.len()
     };
     if orders.iter().map(repeated).sum::<usize>() > super::MAX_FILE {
-        return Err("the file is too large; import it in parts".into());
+        return Err(format!(
+            "the file is too large: as rows, it has more than {} bytes; import it in parts",
+            super::MAX_FILE
+        ));
     }
     let lines = orders.iter().flat_map(|order| order.lines.iter().map(move |line| (order, line)));
     Ok(with_header((1..).zip(lines).map(|(number, (order, line))| {

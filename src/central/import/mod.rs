@@ -55,6 +55,9 @@ pub struct Reading {
     statuses: BTreeMap<String, bool>,
     /// Whether one name with two email addresses is two customers.
     separate_namesakes: Option<bool>,
+    /// Whether the hidden rows of a workbook are imported.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    sell_hidden: Option<bool>,
 }
 
 impl Reading {
@@ -71,6 +74,8 @@ impl Reading {
             ("encoding", _) if encoding::named(value).is_some() => self.encoding = Some(value.to_owned()),
             ("encoding", _) => return Err(format!("{value:?} is not an encoding such as windows-1252 or shift_jis")),
             ("sheet", _) => self.sheet = Some(value.to_owned()),
+            ("hidden", "sell" | "skip") => self.sell_hidden = Some(value == "sell"),
+            ("hidden", _) => return Err("hidden is sell or skip".into()),
             ("similar", "add" | "skip") => self.add_similar = Some(value == "add"),
             ("similar", _) => return Err("similar is add or skip".into()),
             ("column", _) => self.columns.extend([columns::assignment(value)?]),
@@ -79,7 +84,7 @@ impl Reading {
             ("namesakes", _) => return Err("namesakes is separate or merge".into()),
             _ => {
                 return Err(format!(
-                    "{option:?} is not dates, decimal, encoding, sheet, similar, column, status or namesakes"
+                    "{option:?} is not dates, decimal, encoding, sheet, hidden, similar, column, status or namesakes"
                 ));
             }
         }

@@ -2,6 +2,7 @@
 //!
 //! Cells are streamed, because calamine's `worksheet_range` allocates the whole rectangle up to the farthest cell.
 
+mod hidden;
 mod memory;
 
 use super::report::{Report, quoted};
@@ -35,20 +36,37 @@ type Workbook<'a> = Xlsx<Cursor<&'a [u8]>>;
 enum Unreadable {
     #[error("this is not a readable Excel workbook ({0}); save it with the type \"Excel Workbook\" or \"CSV UTF-8\"")]
     Damaged(#[from] XlsxError),
-    #[error("the workbook is too large; copy only the table into a new workbook, or import it in parts")]
-    TooLarge,
+    #[error("the workbook is too large: {0}; copy only the table into a new workbook, or import it in parts")]
+    TooLarge(Limit),
     #[error("the file has more than {MAX_ROWS} rows; delete the unused rows, or import it in parts")]
     TooManyRows,
     #[error("the workbook has no sheet {0}; omit the option to see its sheets")]
     NoSheet(String),
 }
 
+/// The limit that a workbook exceeds.
+#[derive(Clone, Copy, Debug, thiserror::Error)]
+enum Limit {
+    #[error("it has more than {} MiB when unpacked", MAX_UNPACKED >> 20)]
+    Unpacked,
+    #[error("its texts and styles need more than {} MiB of memory", memory::MAX_BYTES >> 20)]
+    Memory,
+    #[error("its cells need more than {} MiB of memory", MAX_CELL_BYTES >> 20)]
+    Cells,
+    #[error("it has more than {MAX_SHEETS} sheets")]
+    Sheets,
+    #[error("it has more than {MAX_COLUMNS} columns")]
+    Columns,
+    #[error("a cell has more than {MAX_TEXT} bytes")]
+    Text,
+}
+
 /// The bytes that a workbook may still use.
-struct Budget(usize);
+struct Budget(usize, Limit);
 
 impl Budget {
     fn spend(&mut self, bytes: usize) -> Result<(), Unreadable> {
-        self.0 = self.0.checked_sub(bytes).ok_or(Unreadable::TooLarge)?;
+        self.0 = self.0.checked_sub(bytes).ok_or(Unreadable::TooLarge(self.1))?;
         Ok(())
     }
 }
@@ -62,8 +80,10 @@ pub fn read(file: &[u8], reading: &Reading, report: &mut Report) -> Option<Vec<R
     let read = AssertUnwindSafe(|| {
         check_size(file)?;
         let mut workbook = Xlsx::new(Cursor::new(file))?;
-        let sheet = choose_sheet(&mut workbook, reading, report)?;
-        sheet.map(|name| records(&mut workbook, &name)).transpose()
+        let Some(sheet) = choose_sheet(&mut workbook, reading, report)? else { return Ok(None) };
+        let rows = records(&mut workbook, &sheet)?;
+        drop(workbook);
+        hidden::settle(file, &sheet, rows, reading, report)
     });
     // calamine has a history of panics on damaged files, and an upload must not stop central.
     let result = catch_unwind(read).unwrap_or_else(|_| Err(XlsxError::Unexpected("its content is damaged").into()));
@@ -76,7 +96,7 @@ pub fn read(file: &[u8], reading: &Reading, report: &mut Report) -> Option<Vec<R
 /// The sizes that an archive declares may be wrong.
 fn check_size(file: &[u8]) -> Result<(), Unreadable> {
     let mut archive = zip::ZipArchive::new(Cursor::new(file)).map_err(XlsxError::Zip)?;
-    let mut budget = Budget(MAX_UNPACKED);
+    let mut budget = Budget(MAX_UNPACKED, Limit::Unpacked);
     for index in 0..archive.len() {
         let part = archive.by_index(index).map_err(XlsxError::Zip)?;
         let size = std::io::copy(&mut part.take(budget.0 as u64 + 1), &mut std::io::sink()).map_err(XlsxError::Io)?;
@@ -102,7 +122,7 @@ fn choose_sheet(
         return if exists { Ok(Some(name.clone())) } else { Err(Unreadable::NoSheet(quoted(name))) };
     }
     if sheets.len() > MAX_SHEETS {
-        return Err(Unreadable::TooLarge);
+        return Err(Unreadable::TooLarge(Limit::Sheets));
     }
     let mut names = Vec::new();
     for sheet in sheets {
@@ -137,7 +157,7 @@ fn records(workbook: &mut Workbook<'_>, sheet: &str) -> Result<Vec<Record>, Unre
     let from_1904 = workbook.has_1904_epoch();
     let merged = workbook.merge_cells_by_sheet_name(sheet)?;
     let mut cells = workbook.worksheet_cells_reader(sheet)?;
-    let mut budget = Budget(MAX_CELL_BYTES);
+    let mut budget = Budget(MAX_CELL_BYTES, Limit::Cells);
     let mut rows = BTreeMap::new();
     while let Some(cell) = cells.next_cell_with_formula_metadata()? {
         // Libraries do not calculate the formulas that they write: they store no result, or 0.
@@ -150,8 +170,11 @@ fn records(workbook: &mut Workbook<'_>, sheet: &str) -> Result<Vec<Record>, Unre
         }
         let (row, column) = cell.pos;
         let column = column as usize;
-        if column >= MAX_COLUMNS || text.len() > MAX_TEXT {
-            return Err(Unreadable::TooLarge);
+        if column >= MAX_COLUMNS {
+            return Err(Unreadable::TooLarge(Limit::Columns));
+        }
+        if text.len() > MAX_TEXT {
+            return Err(Unreadable::TooLarge(Limit::Text));
         }
         let record = rows.entry(row).or_insert_with(|| Record::whole(u64::from(row) + 1, Vec::new()));
         let width = record.cells.len().max(column + 1);

@@ -472,9 +472,22 @@ fn a_workbook_is_read_as_excel_shows_it() {
     assert_eq!(json!(sheet("Digits").preview[0].last_day), "2040-12-31");
     asks(&sheet("Untitled"), ("column", "Column E=Last day"));
     assert!(sheet("Far").notes.iter().any(|note| note.contains("not read (first in row 1048576)")));
-    has_errors(&sheet("Wide"), &["the workbook is too large"]);
+    has_errors(&sheet("Wide"), &["the workbook is too large: its cells need more than 96 MiB"]);
     has_errors(&sheet("Other"), &["the workbook has no sheet"]);
     has_errors(&send(&shop, &sheets[..sheets.len() / 2], &[], true), &["this is not a readable Excel workbook"]);
+}
+
+#[test]
+fn rows_that_a_filter_hides_are_not_sold_without_a_question() {
+    let shop = Shop::new();
+    let file = include_bytes!("workbooks/filtered.xlsx");
+    let customers = |answers: &[(&str, &str)]| -> Value {
+        send(&shop, file, answers, true).preview.iter().map(|row| json!(row.smart_account)).collect()
+    };
+    asks(&send(&shop, file, &[("sheet", "Filtered")], false), ("hidden", "skip"));
+    assert_eq!(customers(&[("sheet", "Filtered"), ("hidden", "skip")]), json!(["Kept", "Last"]));
+    assert_eq!(customers(&[("sheet", "Filtered"), ("hidden", "sell")]), json!(["Kept", "Churned", "Last"]));
+    assert_eq!(customers(&[("sheet", "Plain")]), json!(["A", "B"]), "its hidden row is empty");
 }
 
 #[test]

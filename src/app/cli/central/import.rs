@@ -41,6 +41,9 @@ pub struct Args {
     /// The sheet of a workbook. Needed only if several sheets have content.
     #[arg(long, value_name = "NAME")]
     sheet: Option<String>,
+    /// Whether the hidden and filtered rows of a workbook are imported (sell) or left out (skip).
+    #[arg(long, value_name = "ACTION", value_parser = ["sell", "skip"])]
+    hidden: Option<String>,
     /// Whether rows that resemble existing orders are new purchases (add) or duplicates (skip).
     #[arg(long, value_name = "ACTION", value_parser = ["add", "skip"])]
     similar: Option<String>,
@@ -64,6 +67,7 @@ pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError>
         ("decimal", args.decimal.as_slice()),
         ("encoding", args.encoding.as_slice()),
         ("sheet", args.sheet.as_slice()),
+        ("hidden", args.hidden.as_slice()),
         ("similar", args.similar.as_slice()),
         ("column", args.column.as_slice()),
         ("status", args.status.as_slice()),

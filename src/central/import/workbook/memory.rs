@@ -1,11 +1,11 @@
 //! Estimates the memory that calamine needs for a workbook, because calamine has no limit of its own.
 
-use super::{MAX_FILE, Unreadable};
+use super::{Limit, MAX_FILE, Unreadable};
 use quick_xml::events::{BytesStart, Event};
 use std::io::{BufReader, Read};
 
 /// Leaves room for the cells that are read while calamine has the workbook open.
-const MAX_BYTES: usize = 32 * MAX_FILE;
+pub(super) const MAX_BYTES: usize = 32 * MAX_FILE;
 /// A text is in the parser's buffer, which grows by doubling, and in its value.
 const TEXT_COPIES: usize = 3;
 /// The sizes of what calamine keeps for an element, with the spare capacity of its list.
@@ -66,7 +66,7 @@ impl Estimate {
             }
             self.longest_event = self.longest_event.max(buffer.len());
             if self.bytes() > MAX_BYTES {
-                return Err(Unreadable::TooLarge);
+                return Err(Unreadable::TooLarge(Limit::Memory));
             }
             if has_ended {
                 return Ok(());

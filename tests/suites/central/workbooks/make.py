@@ -54,3 +54,10 @@ with xlsxwriter.Workbook("months.xlsx") as book:
     # A formula that is filled down below the orders.
     for row in range(2, 9):
         sheet.write_formula(f"E{row}", f"=C{row}*10", None, 10 if row == 2 else 0)
+
+with xlsxwriter.Workbook("filtered.xlsx", DATES) as book:
+    table(book, "Plain", [["A", "X", 1, END], ["B", "X", 1, END]]).set_row(5, options={"hidden": True})
+    sheet = table(book, "Filtered", [[name, "X", 1, END] for name in ("Kept", "Churned", "Last")])
+    sheet.autofilter("A1:D4")
+    sheet.filter_column_list("A", ["Kept", "Last"])
+    sheet.set_row(2, options={"hidden": True})
