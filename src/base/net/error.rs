@@ -3,6 +3,7 @@
 
 use license::{Reason, Refusal};
 use rustls::CertificateError::{ExpiredContext, NotValidYetContext};
+use std::num::NonZeroU64;
 use tonic::metadata::{MetadataMap, MetadataValue};
 use tonic::{Code, Status};
 
@@ -12,6 +13,7 @@ pub const EXIT_KEY: &str = "licraft-exit";
 pub const FIELD_KEY: &str = "licraft-field-bin";
 const WHY_KEY: &str = "licraft-why-bin";
 const HINT_KEY: &str = "licraft-hint-bin";
+const RESUME_KEY: &str = "licraft-resume-after";
 
 /// gRPC sends an error as headers. Clients reset the stream if those exceed 16 KiB.
 const MAX_ENCODED_BYTES: usize = 15_000;
@@ -35,6 +37,8 @@ pub struct AdminError {
     next: Box<[Next]>,
     /// See [`Self::is_refused_by_central`].
     is_refused_by_central: bool,
+    /// See [`Self::events_dropped`].
+    pub(crate) resume_after: Option<NonZeroU64>,
 }
 
 /// A part of the next step. Commands are without `licraft`. A page shows the page that does the same instead.
@@ -63,6 +67,8 @@ pub enum Kind {
     RequestIdReused,
     /// The record has changed since the caller read it.
     Changed,
+    /// Events that the caller has asked for are no longer kept.
+    EventsDropped,
     /// The caller may not do this.
     Denied,
     /// This version does not have it.
@@ -86,7 +92,7 @@ pub enum Kind {
 }
 
 impl Kind {
-    const ALL: [(Self, &'static str, Code, u8); 20] = [
+    const ALL: [(Self, &'static str, Code, u8); 21] = [
         (Self::Invalid, "invalid", Code::InvalidArgument, 1),
         (Self::NotFound, "not-found", Code::NotFound, 1),
         (Self::Exists, "exists", Code::AlreadyExists, 1),
@@ -95,6 +101,7 @@ impl Kind {
         (Self::Limit, "limit", Code::ResourceExhausted, 1),
         (Self::RequestIdReused, "idempotency-key-reused", Code::InvalidArgument, 1),
         (Self::Changed, "changed", Code::Aborted, 1),
+        (Self::EventsDropped, "events-dropped", Code::OutOfRange, 1),
         (Self::Denied, "denied", Code::PermissionDenied, 1),
         (Self::NotBuilt, "not-built", Code::Unimplemented, 1),
         (Self::NotActive, "not-active", Code::Unavailable, 3),
@@ -137,7 +144,20 @@ impl AdminError {
             field: "",
             next: Box::default(),
             is_refused_by_central: false,
+            resume_after: None,
         }
+    }
+
+    /// The caller has asked for the events after the number `after`, and would miss some. It can continue from the
+    /// `newest` event. The oldest one that is kept could be dropped before the next request arrives.
+    #[must_use]
+    pub fn events_dropped(after: u64, newest: u64) -> Self {
+        let error = Self::new(Kind::EventsDropped, format!("some events after number {after} are no longer kept"));
+        let hint = format!(
+            "list the remaining ones without `after`, read the records that you track again, and then continue with \
+             after={newest}"
+        );
+        Self { resume_after: NonZeroU64::new(newest), ..error.hint(hint) }
     }
 
     #[must_use]
@@ -236,6 +256,9 @@ impl From<AdminError> for Status {
         let mut metadata = MetadataMap::new();
         metadata.insert(KIND_KEY, MetadataValue::from_static(kind));
         metadata.insert(EXIT_KEY, MetadataValue::from(u16::from(exit)));
+        if let Some(number) = error.resume_after {
+            metadata.insert(RESUME_KEY, MetadataValue::from(number.get()));
+        }
         for (key, text) in [(WHY_KEY, error.why.as_str()), (HINT_KEY, &error.hint), (FIELD_KEY, error.field)] {
             if !text.is_empty() {
                 metadata.insert_bin(key, MetadataValue::from_bytes(text.as_bytes()));
@@ -255,7 +278,8 @@ impl From<Status> for AdminError {
             let bytes = status.metadata().get_bin(key).and_then(|v| v.to_bytes().ok());
             bytes.map(|b| String::from_utf8_lossy(&b).into_owned()).unwrap_or_default()
         };
-        Self::new(kind, status.message()).because(text(WHY_KEY)).hint(text(HINT_KEY))
+        let resume_after = status.metadata().get(RESUME_KEY).and_then(|value| value.to_str().ok()?.parse().ok());
+        Self { resume_after, ..Self::new(kind, status.message()).because(text(WHY_KEY)).hint(text(HINT_KEY)) }
     }
 }
 

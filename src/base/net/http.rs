@@ -2,6 +2,7 @@
 //! and shuts down in order. All HTTP ports use it, except those for gRPC.
 
 use crate::keep_alive::{self, Stream};
+use crate::unread::{RequestBody, Rest};
 use crate::{Listener, Place, Port, Working, plain_http, proxy};
 use axum::Router;
 use axum::body::{Body, Bytes, HttpBody};
@@ -16,6 +17,7 @@ use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::pin::{Pin, pin};
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 use tokio::net::TcpStream;
@@ -106,7 +108,13 @@ async fn serve(
         };
         let (tls, limits, shutdown, cut) = (tls.clone(), limits.clone(), shutdown.child_token(), cut.clone());
         let place = Arc::new(place);
-        let routed = Routed { router: router.clone(), peer: Peer(peer), place: place.clone(), close: shutdown };
+        let routed = Routed {
+            router: router.clone(),
+            peer: Peer(peer),
+            place: place.clone(),
+            close: shutdown,
+            has_unread_body: Arc::default(),
+        };
         let proxied = is_proxy(peer.ip());
         let on_unlisted = on_unlisted.clone();
         tracker.spawn(async move {
@@ -136,6 +144,8 @@ pub(super) struct Routed {
     pub place: Arc<Place>,
     /// Ends the connection after its open requests.
     pub close: CancellationToken,
+    /// Whether a request of HTTP/1 was answered before its whole body was read.
+    pub has_unread_body: Arc<AtomicBool>,
 }
 
 impl Routed {
@@ -153,7 +163,9 @@ impl Routed {
         request.extensions_mut().insert(self.place.clone());
         request.extensions_mut().insert(Closing(self.close.clone()));
         let http2 = request.version() == Version::HTTP_2;
-        let mut answer = self.router.clone().call(request.map(Body::new)).await.unwrap_or_else(|never| match never {});
+        let rest = if http2 { Rest::OnStream } else { Rest::OnConnection(self.has_unread_body.clone()) };
+        let request = request.map(|body| Body::new(RequestBody::new(body, rest)));
+        let mut answer = self.router.clone().call(request).await.unwrap_or_else(|never| match never {});
         // Another node may serve now, and a load balancer or DNS chooses a node only for a new connection.
         match answer.status() {
             StatusCode::SERVICE_UNAVAILABLE if http2 => self.close.cancel(),

@@ -5,6 +5,7 @@
 
 use super::http::{MAX_HEADER, Routed};
 use super::repoll::repolled;
+use super::unread::discard;
 use axum::body::Bytes;
 use hyper::server::conn::http1;
 use hyper_util::rt::TokioIo;
@@ -78,11 +79,17 @@ async fn serve_until_idle(
             }
         }
     });
-    if !repolled(is_idle).await.map_err(io::Error::other)? {
-        return Ok(None);
-    }
+    let is_idle = repolled(is_idle).await.map_err(io::Error::other)?;
     let parts = connection.into_parts();
     let Watched { stream, unread, .. } = parts.io.into_inner();
+    // An idle connection has had the rest of the body in its buffer.
+    let has_unread_body = routed.has_unread_body.swap(false, Relaxed);
+    if !is_idle {
+        if has_unread_body {
+            routed.close.run_until_cancelled(discard(stream)).await;
+        }
+        return Ok(None);
+    }
     // Even an empty part of hyper's buffer would keep all of it allocated.
     Ok(Some((stream, [parts.read_buf, unread].concat().into())))
 }

@@ -15,6 +15,7 @@ mod repoll;
 mod resolve;
 mod retry_bind;
 mod source;
+mod unread;
 
 pub use connect::{channel, socket_channel};
 pub use error::{AdminError, EXIT_KEY, FIELD_KEY, KIND_KEY, Kind, Next, causes, with_readable_dates};

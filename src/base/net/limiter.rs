@@ -63,6 +63,12 @@ fn payer(buckets: &mut HashMap<Option<Source>, Bucket>, address: IpAddr, now: In
 }
 
 impl Limiter {
+    /// The limit in words, for an error.
+    #[must_use]
+    pub fn rate() -> String {
+        format!("{BURST} at once, then {REFILL_PER_SECOND} a second")
+    }
+
     /// Takes one attempt from the bucket of `address`. If the bucket is empty, returns how long to wait.
     pub fn take(&self, address: IpAddr, now: Instant) -> Result<(), Duration> {
         let mut buckets = self.buckets.lock();

@@ -1,11 +1,12 @@
 //! The error that every HTTP port sends: problem details (RFC 9457) with a stable code.
 
-use super::{AdminError, Kind};
+use super::{AdminError, Kind, Limiter};
 use axum::response::{IntoResponse, Response};
 use http::header::{CONTENT_TYPE, RETRY_AFTER, WWW_AUTHENTICATE};
 use http::{HeaderValue, StatusCode};
 use pki::random;
 use serde::{Deserialize, Serialize};
+use std::num::NonZeroU64;
 use std::time::Duration;
 
 pub const PROBLEM_JSON: &str = "application/problem+json";
@@ -36,6 +37,9 @@ pub struct Problem {
     /// Where a product may find a node that serves, each as `HOST` or `HOST:PORT`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     addresses: Vec<String>,
+    /// After dropped events: the number to send as `after` from now on.
+    #[serde(default, rename = "resumeAfter", skip_serializing_if = "Option::is_none")]
+    resume_after: Option<NonZeroU64>,
     /// For forms, as in [`AdminError::field`].
     #[serde(skip)]
     pub field: &'static str,
@@ -55,6 +59,7 @@ impl Problem {
             hint: "".into(),
             retry_after_ms: None,
             addresses: Vec::new(),
+            resume_after: None,
             field: "",
         }
     }
@@ -92,8 +97,9 @@ impl Problem {
         Self::new(("unauthorized", 401, "An access token is needed"), detail)
     }
 
-    /// A source has sent too much, and must wait.
+    /// A source has used up its attempts at a [`Limiter`], and must wait.
     pub fn too_many(detail: impl Into<String>, wait: Duration) -> Self {
+        let detail = format!("{}; the limit is {}", detail.into(), Limiter::rate());
         let wait = u64::try_from(wait.as_millis()).unwrap_or(u64::MAX).max(RETRY_MS);
         Self::new(("too-many-requests", 429, "Too many requests"), detail).retry_after(wait)
     }
@@ -144,6 +150,7 @@ impl From<Kind> for ProblemType<'_> {
             Kind::Exists => (409, "It already exists"),
             Kind::State | Kind::NotEmpty | Kind::Limit | Kind::ClusterState => (409, "Its state does not allow this"),
             Kind::RequestIdReused => (422, "The Idempotency-Key was used before"),
+            Kind::EventsDropped => (410, "Events were dropped"),
             Kind::Changed => (412, "It was changed in the meantime"),
             Kind::Denied => (403, "This is not allowed"),
             Kind::NotBuilt => (501, "This version does not have it"),
@@ -164,7 +171,7 @@ impl From<Kind> for ProblemType<'_> {
 impl From<AdminError> for Problem {
     fn from(error: AdminError) -> Self {
         let detail = if error.why.is_empty() { error.message } else { format!("{}: {}", error.message, error.why) };
-        Self::new(error.kind, detail).hint(&error.hint)
+        Self { resume_after: error.resume_after, ..Self::new(error.kind, detail).hint(&error.hint) }
     }
 }
 

@@ -7,6 +7,9 @@ use toml_parser::lexer::TokenKind;
 /// Enough for the most groups and members of a server, with thousands of rules.
 const BUDGET: usize = 160 << 20;
 
+/// What fits into [`BUDGET`], in the unit that a user can count.
+pub(crate) const LIMIT: &str = "about 500000 group members, 200000 rules or 30000 sections";
+
 /// The bytes for each token and its event, and in addition for a key or value, a list, and a table.
 const TOKEN: usize = 48;
 const VALUE: usize = 128;
@@ -67,4 +70,22 @@ pub(crate) fn is_affordable(text: &str) -> bool {
         }
     }
     true
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_numbers_in_the_error_are_about_right() {
+        for (most, start, entry) in [
+            (500_000, "[groups.a]\nusers = [\n", "  \"ann\",\n"),
+            (200_000, "[licenses.A]\n", "cap.\"user ann\" = 1\n"),
+            (30_000, "", "\n[licenses.A]\ncap.\"user ann\" = 1\n"),
+        ] {
+            assert!(LIMIT.contains(&most.to_string()));
+            let fits = |count| is_affordable(&format!("{start}{}", entry.repeat(count)));
+            assert!(fits(most) && !fits(2 * most), "{entry}");
+        }
+    }
 }

@@ -23,9 +23,11 @@ impl std::str::FromStr for RuleFile {
     fn from_str(text: &str) -> Result<Self, String> {
         let text = input::text::clean(text);
         if !crate::cost::is_affordable(&text) {
-            return Err("it has too many entries; check that it is the right file, or use one file for each virtual \
-                        account"
-                .to_owned());
+            return Err(format!(
+                "it has too many entries: a rule file can have {}; check that it is the right file, or use one file \
+                 for each virtual account",
+                crate::cost::LIMIT
+            ));
         }
         let table = DeTable::parse(&text).map_err(|error| syntax_error(&text, &error))?;
         // A failed export must not remove all rules.

@@ -1,5 +1,5 @@
-//! Reads the whole body before an answer is sent. Many clients send the whole body first, and would otherwise see a
-//! broken connection after an early refusal. Each body has a time limit, so that slow clients hold no memory.
+//! The limits of a REST body. Each body has a time limit, so that slow clients hold no memory. After an early refusal,
+//! a body of a normal size is read to its end, so that the client can use the connection for its next request.
 
 use crate::form::PATIENCE;
 use axum::body::{Body, BodyDataStream, Bytes, HttpBody};
@@ -8,6 +8,8 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use futures::StreamExt;
 use futures::stream::{Fuse, poll_fn};
+use http::HeaderMap;
+use http::header::CONTENT_LENGTH;
 use net::Problem;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -27,6 +29,15 @@ impl BodyLimits {
     pub const fn new(largest: usize, patience: Duration) -> Self {
         Self { largest, patience }
     }
+}
+
+/// Refuses a body by its declared length, whatever else is wrong with it, and even if the call would not read it.
+///
+/// # Errors
+/// When it has more than `largest` bytes.
+pub fn check_length(headers: &HeaderMap, largest: usize) -> Result<(), Problem> {
+    let declared = headers.get(CONTENT_LENGTH).and_then(|length| length.to_str().ok()?.parse::<usize>().ok());
+    if declared.is_some_and(|length| length > largest) { Err(Problem::too_large(largest)) } else { Ok(()) }
 }
 
 /// The rest of a body that still arrives.

@@ -39,6 +39,10 @@ pub async fn answer(
 ) -> Response {
     let document = match read(&mut upload).await {
         Ok(document) => document,
+        Err(error) if error.status() == StatusCode::PAYLOAD_TOO_LARGE => {
+            let why = input::Unusable::TooLarge(documents::MAX_DOCUMENT_BYTES);
+            return show(&viewer, error.status(), Some(sentence(&why.to_string())));
+        }
         Err(error) => return show(&viewer, error.status(), Some(sentence(&error.body_text()))),
     };
     if document.is_empty() {

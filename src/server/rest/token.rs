@@ -223,7 +223,8 @@ fn check_client(app: &App, source: IpAddr, asked: &mut Credentials) -> Result<Ap
         return Ok(client.clone());
     }
     let limited = app.limiter.take(source, Instant::now());
-    limited.map_err(|wait| Refused::too_many(wait, "invalid_client", "too many failed attempts from this address"))?;
+    let why = || format!("too many failed attempts from this address; the limit is {}", net::Limiter::rate());
+    limited.map_err(|wait| Refused::too_many(wait, "invalid_client", why()))?;
     tracing::warn!(%source, "a wrong client id or secret was given");
     app.context.service.sign_in_failed(known.map(|client| &*client.id), source);
     let why = "the client id or the client secret is wrong";

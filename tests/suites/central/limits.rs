@@ -47,6 +47,7 @@ async fn a_source_that_sends_too_much_waits_while_others_are_served() {
     let problem: net::Problem = limited.json().await.unwrap();
     assert!(wait >= 1 && problem.retry_after_ms.unwrap() >= 1_000, "{problem:?}");
     assert!(problem.detail.contains("127.0.0.1") && problem.code == "too-many-requests", "{problem:?}");
+    assert!(problem.detail.contains("100 at once, then 10 a second"), "{problem:?}");
     assert_eq!(noisy.http.get(format!("{}/healthz", noisy.url)).send().await.unwrap().status(), 200);
 
     // This is more than a shared bucket would gain in this time.

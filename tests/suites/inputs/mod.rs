@@ -4,5 +4,6 @@ pub mod certificates;
 mod commands;
 mod groups;
 pub mod resave;
+mod too_large;
 mod whole;
 mod worst;

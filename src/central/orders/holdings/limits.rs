@@ -41,7 +41,7 @@ impl Book {
         }
         let size = least_size(&licenses);
         if size > ROOM && size > least_size(&before.open_licenses(now)) {
-            return full("one synchronization can carry".into());
+            return full(format!("one synchronization can carry ({ROOM} bytes of licenses, terms and proofs)"));
         }
         Ok(())
     }

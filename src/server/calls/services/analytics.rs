@@ -167,7 +167,8 @@ fn report(
         ("after", &after),
     ];
     let uri = href("/", filters.into_iter().chain([("q", search.as_str())])).parse();
-    let uri = uri.map_err(|_| invalid("the search text is too long".into()))?;
+    let uri =
+        uri.map_err(|_| invalid("the search text and the filters are too long; they can have 64 KiB together".into()))?;
     let max_rows = max_rows(&report, request)?;
     let asked = Asked::all_at(if *csv { Format::Csv } else { Format::Page }, &uri).first(max_rows).into_sink(sink);
     let scope = Scope::new(view.state, view.caller.rights.clone(), place).with_sums(sums.clone());

@@ -104,10 +104,12 @@ fn named(state: &State, account: license::AccountId, old: &OldLicense) -> Result
     let known = hashes.iter().find_map(|hash| file_of(state.conversion(account, hash)?));
     let digits = known.map_or_else(|| hex::encode(&own[..MARK_BYTES]), |(_, digits)| digits.to_owned());
     let name = match (license::short_name(&old.name), hashes.len()) {
-        (name, _) if name.is_empty() => Err("a legacy license needs a serial number or a name"),
+        (name, _) if name.is_empty() => Err("a legacy license needs a serial number or a name".to_owned()),
         (name, 1) if known.is_none() => Ok(name),
         (name, ..=input::text::MAX_SPELLINGS) => Ok(format!("{name}{FILE_MARK}{digits}")),
-        _ => Err("a legacy license has too many other hashes"),
+        _ => {
+            Err(format!("a legacy license has too many other hashes; the limit is {}", input::text::MAX_SPELLINGS - 1))
+        }
     };
     let name = name.map_err(|why| AdminError::new(Kind::Invalid, why))?;
     Ok(hashes.into_iter().map(|hash| (hash, name.clone())).collect())
