@@ -127,6 +127,7 @@ fn first_meta(name: &str, created: Millis) -> Meta {
         last_event: 0,
         last_order: 0,
         last_audit: 0,
+        forgotten_audit: 0,
         audit_head: Digest::default(),
         issuing: Keys::FIRST,
         copy: false,

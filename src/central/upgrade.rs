@@ -1,7 +1,7 @@
 //! Converts the store of an older version when central opens it. Each step is one commit.
 
 use crate::customers::index_looks;
-use crate::events::seal_webhook_secrets;
+use crate::events::{seal_webhook_secrets, unroll_audit_ring};
 use crate::refusal::Result;
 use crate::sales::{ORDER_TABLE, found_catalog, identify_changes, turn_terms_into_orders};
 use crate::servers::begin_copy;
@@ -52,8 +52,9 @@ pub fn bring_up_to_date(service: &Service, meta: &[u8]) -> Result<Option<String>
         convert_to_format_5(service)?;
     }
     if format < 7 {
-        // No record changes. The number keeps out versions that would drop what this one stores.
+        // The number also keeps out versions that would drop what this one stores.
         let mut change = service.begin("upgrade")?;
+        unroll_audit_ring(&service.snapshot()?, &mut change)?;
         change.meta.format = 7;
         service.finish(change)?;
     }

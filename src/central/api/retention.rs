@@ -1,6 +1,7 @@
 //! Removes old records once a day, so that the store does not grow for ever. `docs/central.md` has each retention.
 
 use super::KeptReply;
+use crate::events::forget_audit_entries;
 use crate::refusal::Result;
 use crate::sales::{ORDER_TABLE, all_keys_of};
 use crate::servers::{fold_sums, forget_usage_records, withdraw_registrations};
@@ -34,15 +35,20 @@ pub fn tidy_if_due(service: &Service) -> Result<()> {
         Ok(())
     })?;
     let cut = Millis(then.0.saturating_sub(BOOKS_KEPT));
-    forget_orders(snapshot, cut, &mut change)?;
+    let oldest_order = forget_orders(snapshot, cut, &mut change)?;
+    // The log is a chain, so everything since the oldest order stays with it.
+    forget_audit_entries(snapshot, cut.min(oldest_order), &mut change)?;
     forget_servers(snapshot, cut, &mut change)?;
     forget_usage_records(snapshot, then, &mut change)?;
     fold_sums(snapshot, cut, &mut change)?;
     service.finish(change)
 }
 
-/// The first order of a subscription has its reference, so it stays as long as any renewal does.
-fn forget_orders(snapshot: &Snapshot, cut: Millis, change: &mut Change) -> Result<()> {
+/// The first order of a subscription has its reference, so it stays as long as any renewal does. Returns when
+/// the oldest remaining order was made, or else the present.
+fn forget_orders(snapshot: &Snapshot, cut: Millis, change: &mut Change) -> Result<Millis> {
+    let made = |order: &OrderRecord| order.history.iter().map(|event| event.at).min().unwrap_or_default();
+    let mut oldest = change.now;
     let mut old = Vec::new();
     let mut kept_series = HashSet::new();
     snapshot.each(&[ORDER_TABLE], |key, value| {
@@ -50,6 +56,7 @@ fn forget_orders(snapshot: &Snapshot, cut: Millis, change: &mut Change) -> Resul
         if order.lines.iter().all(|line| line.is_over(cut)) && order.history.iter().all(|event| event.at < cut) {
             old.push(order);
         } else {
+            oldest = oldest.min(made(&order));
             kept_series.extend(order.lines.iter().map(|line| line.series));
         }
         Ok(())
@@ -58,11 +65,13 @@ fn forget_orders(snapshot: &Snapshot, cut: Millis, change: &mut Change) -> Resul
         let is_first = |series: u64| series / OrderRecord::MAX_LINES as u64 == order.number;
         let names_subscription = order.reference.is_some()
             && order.lines.iter().any(|line| is_first(line.series) && kept_series.contains(&line.series));
-        if !names_subscription {
+        if names_subscription {
+            oldest = oldest.min(made(&order));
+        } else {
             all_keys_of(&order).for_each(|key| change.batch.remove(&key));
         }
     }
-    Ok(())
+    Ok(oldest)
 }
 
 fn forget_servers(snapshot: &Snapshot, cut: Millis, change: &mut Change) -> Result<()> {

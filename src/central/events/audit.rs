@@ -1,8 +1,8 @@
-//! Reads and checks the audit log.
+//! Reads, checks and shortens the audit log.
 
 use crate::refusal::Result;
 use crate::service::Service;
-use crate::store::{Audit, Meta, Snapshot};
+use crate::store::{Audit, Change, Meta, Snapshot, decode};
 use documents::Digest;
 use license::{Access, AuditEntry, Millis};
 use schemars::JsonSchema;
@@ -55,13 +55,18 @@ pub struct AuditCheck {
 pub fn verify_audit(snapshot: &Snapshot) -> Result<AuditCheck> {
     let meta = snapshot.meta()?;
     let (first, last) = (first_held(&meta), meta.last_audit);
-    let entries = audit_entries(snapshot, first, last)?;
     // The entry before the oldest one is known only if the oldest is the first of all.
-    let before = (first <= 1).then_some((0, [0; 32]));
-    let fault = AuditEntry::first_fault(&entries, before);
+    let mut previous = (first <= 1).then_some((0, [0; 32]));
+    let mut fault = None;
+    // The log of many years may not fit into memory.
+    for seq in first..=last {
+        let Some(entry) = snapshot.get::<AuditEntry>(&Audit::key(seq))? else { continue };
+        fault = fault.or_else(|| AuditEntry::first_fault([&entry], previous));
+        previous = Some((entry.seq, entry.hash));
+    }
     // The hash of the newest entry is also stored separately, so that it is detected when the
     // newest entries are removed.
-    let cut = || match entries.last().map_or([0; 32], |newest| newest.hash) {
+    let cut = || match previous.map_or([0; 32], |(_, hash)| hash) {
         hash if hash == meta.audit_head.0 => None,
         _ => Some((last, "the newest entries are missing")),
     };
@@ -98,6 +103,34 @@ fn audit_entries(snapshot: &Snapshot, first: u64, last: u64) -> Result<Vec<Audit
     Ok(entries)
 }
 
-fn first_held(meta: &Meta) -> u64 {
-    meta.last_audit.saturating_sub(Audit::RING) + 1
+const fn first_held(meta: &Meta) -> u64 {
+    meta.forgotten_audit + 1
+}
+
+/// Removes the oldest entries, up to the first one from `keep_from` on. The newest always stays, as the end of the
+/// chain.
+pub fn forget_audit_entries(snapshot: &Snapshot, keep_from: Millis, change: &mut Change) -> Result<()> {
+    for seq in first_held(&change.meta)..change.meta.last_audit {
+        // A missing entry is evidence, so the removal stops there too.
+        if snapshot.get::<AuditEntry>(&Audit::key(seq))?.is_none_or(|entry| entry.at >= keep_from) {
+            break;
+        }
+        change.batch.remove(&Audit::key(seq));
+        change.meta.forgotten_audit = seq;
+    }
+    Ok(())
+}
+
+/// Up to format 6, a new entry took the key of the one that was 100,000 entries older. This gives each its own key.
+pub fn unroll_audit_ring(snapshot: &Snapshot, change: &mut Change) -> Result<()> {
+    const RING: u64 = 100_000;
+    Ok(snapshot.each(&[Audit::TABLE], |key, value| {
+        let AuditEntry { seq, .. } = decode(key, value)?;
+        if key != Audit::key(seq) {
+            change.batch.remove(key);
+            change.batch.put_bytes(&Audit::key(seq), value.to_vec());
+            change.meta.forgotten_audit = change.meta.forgotten_audit.max(seq.saturating_sub(RING));
+        }
+        Ok(())
+    })?)
 }

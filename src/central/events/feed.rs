@@ -66,6 +66,17 @@ pub fn events_after(snapshot: &Snapshot, after: u64, limit: u64) -> Result<Vec<C
     (low..=last).zip(0..limit).filter_map(|(place, _)| event_at(snapshot, place).transpose()).collect()
 }
 
+/// The number of the newest event, if events after the number `after` were dropped. 0 asks for all that are kept.
+pub fn newest_if_dropped(snapshot: &Snapshot, after: u64) -> Result<Option<u64>> {
+    let newest = snapshot.meta()?.last_event;
+    if after == 0 || newest <= CentralEvent::RING {
+        return Ok(None);
+    }
+    // A restore also leaves out numbers. But this place is empty until the ring is full.
+    let oldest = event_at(snapshot, newest + 1 - CentralEvent::RING)?;
+    Ok(oldest.is_some_and(|oldest| oldest.seq - 1 > after).then_some(newest))
+}
+
 /// An event of release 0.1 has no number but its place.
 fn event_at(snapshot: &Snapshot, place: u64) -> Result<Option<CentralEvent>> {
     let mut event = snapshot.get::<CentralEvent>(&CentralEvent::key(place))?;

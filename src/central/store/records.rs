@@ -18,6 +18,9 @@ pub struct Meta {
     pub last_event: u64,
     pub last_order: u64,
     pub last_audit: u64,
+    /// The audit entries up to this number were removed.
+    #[serde(default)]
+    pub forgotten_audit: u64,
     /// Hash of the newest audit entry. Zeros if there is none.
     pub audit_head: Digest,
     /// The current issuing CA and document signer: the number in the names of their files.
@@ -42,7 +45,7 @@ impl Meta {
     /// Format 1 had terms in the licenses instead of orders. Format 2 had no indexes, rules on order lines or
     /// billing tokens, and did not encrypt webhook secrets. Format 3 had no suspensions, scheduled renewals, external
     /// ids or moved sites. Format 4 had no hosting cluster, and kept no code of a first sale. Format 5 kept no
-    /// former host names, and could not reconnect an account without a code. Format 6 has the same records as format 7.
+    /// former host names, and could not reconnect an account without a code. Format 6 kept the audit log in a ring.
     pub const FORMAT: u32 = 7;
     pub const KEY: &str = "meta";
 }
@@ -496,15 +499,14 @@ impl Order {
     }
 }
 
-/// The keys of the audit log entries ([`license::AuditEntry`]). Only the newest ones are kept.
+/// The keys of the audit log entries ([`license::AuditEntry`]).
 pub struct Audit;
 
 impl Audit {
-    /// The highest number of entries, as for [`Order`]. An exported file keeps older ones.
-    pub const RING: u64 = 100_000;
+    pub const TABLE: &str = "audit";
 
     pub fn key(seq: u64) -> String {
-        key(&["audit", &format!("{:06}", seq % Self::RING)])
+        key(&[Self::TABLE, &format!("{seq:06}")])
     }
 }
 

@@ -61,3 +61,50 @@ async fn orders_and_closed_accounts_stay_ten_years_after_their_end() {
     let shop = holds(shop, [("order-book", 1), ("order-number", 1), ("order-reference", 1), ("registration", 0)]);
     assert_eq!(shop.customer()["purchased"]["X"], 5);
 }
+
+/// Replaces the audit log with one of `count` entries in the ring of format 6.
+fn with_old_audit_log(shop: Shop, count: u64) -> Shop {
+    let at = Millis(shop.now());
+    shop.with_store(|store| {
+        let mut batch = central::Batch::default();
+        let mut hash = [0; 32];
+        for seq in 1..=count {
+            let mut entry = AuditEntry { seq, at, actor: "a".into(), action: "b".into(), detail: "c".into(), hash };
+            entry.hash = entry.expected_hash(&hash);
+            hash = entry.hash;
+            batch.put(&format!("audit\0{:06}", seq % 100_000), &entry);
+        }
+        let mut meta = store.get::<Value>("meta").unwrap().unwrap();
+        meta["format"] = 6.into();
+        meta["last_audit"] = count.into();
+        meta["audit_head"] = json!(documents::Digest(hash));
+        batch.put("meta", &meta);
+        store.commit(batch).unwrap();
+    })
+}
+
+fn first_audit_entry(shop: &Shop) -> Value {
+    assert_eq!(shop.ask(json!("verify-audit")).unwrap()["fault"], 0);
+    shop.ask(json!({"audit": {"after": 0}})).unwrap()[0].take()
+}
+
+#[test]
+fn no_number_of_audit_entries_pushes_out_the_older_ones() {
+    let shop = with_old_audit_log(Shop::new(), 100_002);
+    shop.add("R", json!([{"tag": "X", "quantity": 1}])).unwrap();
+    assert_eq!(first_audit_entry(&shop)["seq"], 3);
+}
+
+#[test]
+fn audit_entries_stay_as_long_as_the_orders_of_their_time() {
+    let shop = Shop::new();
+    shop.go_to("2031-01-01");
+    shop.add("long", json!([{"tag": "X", "quantity": 1, "last_day": "2035-12-31"}])).unwrap();
+    live_until(&shop, "2039-12");
+    assert_eq!(first_audit_entry(&shop)["seq"], 1);
+    live_until(&shop, "2045-12");
+    assert!(first_audit_entry(&shop)["action"].as_str().unwrap().starts_with("order"));
+    shop.add("new", json!([{"tag": "X", "quantity": 1}])).unwrap();
+    live_until(&shop, "2046-02");
+    assert_eq!(first_audit_entry(&shop)["at"], midnight("2045-12-02") + Millis::DAY / 2);
+}
