@@ -6,7 +6,7 @@ use documents::RefusalReason;
 /// The caller of a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Caller {
-    /// For the audit log: `uid 0`, the name of a user, or `token ID`. Empty for an on-prem server.
+    /// For the audit log: `uid 0`, `ann via sudo`, the name of a user, or `token ID`. Empty for an on-prem server.
     pub actor: String,
     /// The caller sees only this smart account, and changes nothing. `None`: all of central.
     pub smart_account: Option<String>,
@@ -17,12 +17,6 @@ impl Caller {
     #[must_use]
     pub fn operator(actor: impl Into<String>) -> Self {
         Self { actor: actor.into(), smart_account: None }
-    }
-
-    /// A local user who can read central's files or use its socket.
-    #[must_use]
-    pub fn uid(uid: u32) -> Self {
-        Self::operator(format!("uid {uid}"))
     }
 
     /// An on-prem server. Its document proves its identity.

@@ -8,13 +8,14 @@ use crate::jobs::{deliver_events, deliver_to_cluster, follow_cluster_ca, run_dai
 use crate::metrics::{METRICS_PATH, metrics_page};
 use crate::public_url::{certified_hosts, remember_served};
 use crate::refusal::{CentralError, Refusal};
+use crate::rest::Sent;
 use crate::service::Service;
 use crate::shared::{Shared, limit};
 use crate::store::StoreError;
 use crate::{pages, rest};
 use axum::body::Bytes;
 use axum::extract::connect_info::Connected;
-use axum::extract::{ConnectInfo, DefaultBodyLimit, State};
+use axum::extract::{ConnectInfo, DefaultBodyLimit, FromRequestParts, State};
 use axum::http::request::Parts;
 use axum::http::uri::Authority;
 use axum::http::{HeaderMap, StatusCode, header};
@@ -24,7 +25,7 @@ use axum::serve::IncomingStream;
 use axum::{Router, middleware};
 use backup::CentralBackup;
 use documents::{Der, INTRODUCTION_PATH, Introduction, MAX_DOCUMENT_BYTES, RefusalReason};
-use machine::Clock;
+use machine::{Clock, LocalUser, SUDO_USER_KEY};
 use net::{Kind, Limits, Problem, recognise, serve_plain, serve_tls};
 use pki::tls;
 use pki::tls::{Identity, ServerTls};
@@ -33,6 +34,7 @@ use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::net::unix::UCred;
 use tokio::net::{TcpListener, TcpSocket, UnixListener};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
@@ -164,6 +166,7 @@ pub async fn start(
         limiter: Arc::default(),
         recertify: Arc::default(),
         setups: Arc::default(),
+        keys_in_use: Arc::default(),
         metrics: Arc::new(telemetry::Metrics::of_ports()),
     };
     let mut tasks = JoinSet::new();
@@ -252,7 +255,11 @@ async fn post_to_socket(dir: &Path, path: &str, body: &impl Serialize) -> Result
     let tls = tls::client_config([]).map_err(CentralError::from)?;
     let builder = reqwest::Client::builder().tls_backend_preconfigured(tls).unix_socket(socket_path(dir)).no_proxy();
     let client = builder.build().map_err(unanswered(dir))?;
-    client.post(format!("http://central{path}")).json(body).send().await.map_err(unanswered(dir))
+    let mut request = client.post(format!("http://central{path}")).json(body);
+    if let Some(user) = machine::sudo_user() {
+        request = request.header(SUDO_USER_KEY, user);
+    }
+    request.send().await.map_err(unanswered(dir))
 }
 
 async fn successful(dir: &Path, response: reqwest::Response) -> Result<reqwest::Response, ServeError> {
@@ -281,7 +288,7 @@ async fn introduce(State((shared, clock)): State<(Shared, Clock)>) -> impl IntoR
     ([(header::CACHE_CONTROL, "no-store")], axum::Json(introduction))
 }
 
-async fn answer(State(shared): State<Shared>, parts: Parts, request: Bytes) -> Result<Response, Problem> {
+async fn answer(State(shared): State<Shared>, parts: Parts, Sent(request): Sent) -> Result<Response, Problem> {
     // HTTP/2 has the host in the URI.
     let authority = parts.uri.authority().map(Authority::as_str);
     let host = authority.or_else(|| parts.headers.get(header::HOST)?.to_str().ok()).unwrap_or_default().to_owned();
@@ -292,10 +299,10 @@ async fn answer(State(shared): State<Shared>, parts: Parts, request: Bytes) -> R
 
 async fn send_backup(
     State(shared): State<Shared>,
-    ConnectInfo(SocketUser(uid)): ConnectInfo<SocketUser>,
+    SocketCaller(caller): SocketCaller,
     axum::Json(destination): axum::Json<String>,
 ) -> Result<Vec<u8>, Problem> {
-    let backup = shared.run(move |service| take_backup(service, &Caller::uid(uid), &destination)).await?;
+    let backup = shared.run(move |service| take_backup(service, &caller, &destination)).await?;
     let mut content = Vec::new();
     backup.write_unencrypted(&mut content).map_err(|error| Problem::failed(error.to_string()))?;
     Ok(content)
@@ -303,22 +310,37 @@ async fn send_backup(
 
 async fn administer(
     State(shared): State<Shared>,
-    ConnectInfo(SocketUser(uid)): ConnectInfo<SocketUser>,
+    SocketCaller(caller): SocketCaller,
     body: Bytes,
 ) -> Result<axum::Json<Reply>, Problem> {
     let request: Request =
         serde_json::from_slice(&body).map_err(|e| Problem::invalid(format!("not a request to central: {e}")))?;
-    shared.request(Caller::uid(uid), request).await.map(axum::Json)
+    shared.request(caller, request).await.map(axum::Json)
 }
 
-/// The user at the other end of the operator's socket.
+/// The process at the other end of the operator's socket. `None` if the system no longer knows it.
 #[derive(Clone)]
-struct SocketUser(u32);
+struct SocketUser(Option<UCred>);
 
 impl Connected<IncomingStream<'_, UnixListener>> for SocketUser {
     fn connect_info(stream: IncomingStream<'_, UnixListener>) -> Self {
-        // If the system no longer knows the user, do not name one.
-        Self(stream.io().peer_cred().map_or(u32::MAX, |peer| peer.uid()))
+        Self(stream.io().peer_cred().ok())
+    }
+}
+
+/// The caller of a request on the operator's socket.
+struct SocketCaller(Caller);
+
+impl FromRequestParts<Shared> for SocketCaller {
+    type Rejection = Problem;
+
+    async fn from_request_parts(parts: &mut Parts, shared: &Shared) -> Result<Self, Problem> {
+        let Some(&ConnectInfo(SocketUser(Some(process)))) = parts.extensions.get() else {
+            return Err(Problem::failed("the user on the socket is not known; repeat the command"));
+        };
+        let user = shared.run(move |_| Ok(LocalUser::of(process.uid(), process.pid()))).await?;
+        let claimed = parts.headers.get(SUDO_USER_KEY).and_then(|name| str::from_utf8(name.as_bytes()).ok());
+        Ok(Self(Caller::operator(user.actor(claimed))))
     }
 }
 

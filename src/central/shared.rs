@@ -1,6 +1,6 @@
 //! What all entry points of a running central share: the service, its failure, and the limits for each source.
 
-use crate::api::{Reply, Request, answer_for};
+use crate::api::{IdempotencyKey, Reply, Request, answer_for};
 use crate::caller::Caller;
 use crate::jobs::{call_cluster, send_test_event};
 use crate::refusal::{CentralError, Refusal};
@@ -35,6 +35,8 @@ pub struct Shared {
     pub metrics: Arc<telemetry::Metrics>,
     /// The virtual accounts that are being set up on the hosting cluster.
     pub setups: Arc<EditLocks>,
+    /// The idempotency keys of the requests with several steps that are in progress.
+    pub keys_in_use: Arc<EditLocks>,
 }
 
 impl Shared {
@@ -46,12 +48,40 @@ impl Shared {
 
     /// Carries out an administrative request.
     pub async fn request(&self, caller: Caller, request: Request) -> Result<Reply, Problem> {
+        match request {
+            // Central stores no keys for customers. A request file needs none, because it has its own number.
+            Request::Keyed { request, .. } if request.plan().has_steps && caller.smart_account.is_some() => {
+                self.carry_out(caller, *request, None).await
+            }
+            Request::Keyed { key, request } if request.plan().has_steps => {
+                let key = IdempotencyKey::new(&caller, &key, request.digest());
+                // A client that gives up will retry, so the request must reach its end without the client.
+                let task = tokio::spawn(self.clone().carry_out_once(caller, *request, key));
+                task.await.map_err(|panic| Problem::failed(format!("the request has failed: {panic}")))?
+            }
+            request => self.carry_out(caller, request, None).await,
+        }
+    }
+
+    /// Carries out a request with several steps, unless its key has a reply. A repeat waits for the first attempt.
+    async fn carry_out_once(self, caller: Caller, request: Request, key: IdempotencyKey) -> Result<Reply, Problem> {
+        let _one_attempt = self.keys_in_use.lock("key", key.record()).await;
+        let wanted = key.clone();
+        if let Some(reply) = self.read(move |snapshot| wanted.first_reply(snapshot)).await? {
+            return Ok(reply);
+        }
+        let reply = self.carry_out(caller, request, Some(key.clone())).await?;
+        self.change("", move |snapshot, change| key.keep(snapshot, &reply, change).map(|()| reply)).await
+    }
+
+    /// A step that must not be repeated after a crash commits its reply under `key` itself.
+    async fn carry_out(&self, caller: Caller, request: Request, key: Option<IdempotencyKey>) -> Result<Reply, Problem> {
         // It waits for another server, which nothing in the service may do.
         if let (Request::TestWebhook { name }, None) = (&request, &caller.smart_account) {
             return send_test_event(self, name.clone()).await;
         }
         if caller.smart_account.is_none()
-            && let Some(reply) = call_cluster(self, &caller, &request).await?
+            && let Some(reply) = call_cluster(self, &caller, &request, key).await?
         {
             return Ok(reply);
         }

@@ -324,7 +324,7 @@ fn nobody_serves(dir: &Path) -> bool {
 
 /// The user who runs this command.
 fn caller() -> Caller {
-    Caller::uid(rustix::process::getuid().as_raw())
+    Caller::operator(machine::own_actor())
 }
 
 fn failed(error: &CentralError) -> CliError {

@@ -17,6 +17,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Once};
 use std::time::{Duration, Instant};
 use tokio::net::UnixStream;
+use tonic::metadata::MetadataValue;
 use tonic::transport::Channel;
 use tonic::{Code, Request, Response, Status};
 
@@ -199,7 +200,7 @@ impl Client {
 
     /// Calls this node once. Such a call needs no request id.
     pub async fn direct<S: Stub, Q, T>(&self, message: Q, method: impl Method<S, Q, T>) -> Result<T, CliError> {
-        let answer = method(&mut S::on(self.channel.clone()), Request::new(message)).await;
+        let answer = method(&mut S::on(self.channel.clone()), self.request_without_id(message)).await;
         Ok(answer.map_err(|status| self.error(status))?.into_inner())
     }
 
@@ -235,8 +236,18 @@ impl Client {
         error.hint("run `licraft admin-identity list` on a node: the identity may have been revoked or have expired")
     }
 
-    fn request<Q>(&self, message: Q) -> Request<Q> {
+    fn request_without_id<Q>(&self, message: Q) -> Request<Q> {
         let mut request = Request::new(message);
+        if !self.remote
+            && let Some(user) = machine::sudo_user()
+        {
+            request.metadata_mut().insert_bin(machine::SUDO_USER_KEY, MetadataValue::from_bytes(user.as_bytes()));
+        }
+        request
+    }
+
+    fn request<Q>(&self, message: Q) -> Request<Q> {
+        let mut request = self.request_without_id(message);
         let id = format!("{:032x}", self.request_id);
         request.metadata_mut().insert(REQUEST_ID_KEY, id.parse().expect("hex digits are metadata"));
         request

@@ -33,7 +33,7 @@ pub async fn build(plan: Plan, start: Start) -> Result<Scene> {
     match start {
         Start::WithPast => past::play(&mut scene).await.context("playing the history")?,
         Start::Bare => {
-            let caller = Caller::uid(rustix::process::getuid().as_raw());
+            let caller = Caller::operator(machine::own_actor());
             let vendor = Vendor::create(&scene.plan, caller, machine::wall_clock());
             vendor.and_then(|vendor| vendor.add_example_corp()).context("setting up central")?;
         }

@@ -22,7 +22,7 @@ type Object = IndexMap<String, Raw>;
 
 impl Request {
     /// What an idempotency key is bound to.
-    pub(super) fn digest(&self) -> Digest {
+    pub(crate) fn digest(&self) -> Digest {
         match self {
             // In stored keys, a condition has this name, except around these two requests.
             Self::Conditional { tags, request }

@@ -18,7 +18,7 @@ pub use answer::{answer_at, answer_for};
 pub use condition::{Record, entity_tag, if_match};
 pub use customer::CustomerKey;
 pub use dispatch::{catch_up, current_snapshot};
-pub use once::{KeptReply, once};
+pub use once::{IdempotencyKey, KeptReply, once};
 pub use plan::{Access, Plan};
 pub use reply::Reply;
 pub use request::Request;

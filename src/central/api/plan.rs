@@ -43,6 +43,8 @@ type Operation<'a> = Box<dyn FnOnce(&Snapshot, &Caller, &mut Change) -> Result<R
 pub struct Plan<'a> {
     pub access: Access,
     pub only_reads: bool,
+    /// The request is not one change, so a running central carries it out in steps, and `operation` only refuses.
+    pub has_steps: bool,
     /// `None`: the request does not support `If-Match`.
     pub record: Option<Record>,
     operation: Operation<'a>,
@@ -57,7 +59,7 @@ impl<'a> Plan<'a> {
     ) -> Self {
         let operation: Operation =
             Box::new(|snapshot, caller, change| operation(snapshot, caller, change).map(T::into));
-        Self { access, only_reads: false, record: None, operation, audit: None, event: None }
+        Self { access, only_reads: false, has_steps: false, record: None, operation, audit: None, event: None }
     }
 
     pub fn read<T: Into<Reply>>(
@@ -70,6 +72,11 @@ impl<'a> Plan<'a> {
     /// A dry run only reads, so it need not wait for other changes, and what it writes is dropped.
     pub fn dry_run(self, is_dry_run: bool) -> Self {
         Self { only_reads: is_dry_run, ..self }
+    }
+
+    /// See [`Self::has_steps`].
+    pub fn in_steps(self) -> Self {
+        Self { has_steps: true, ..self }
     }
 
     /// Adds an entry to the audit log after each success. An operation that may change nothing writes its own entry.

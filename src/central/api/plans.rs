@@ -189,15 +189,15 @@ plans! { |snapshot, caller, change| {
     Self::SetOfflineTerms { smart_account, virtual_account, terms } =>
         write(Operators, set_offline_terms(snapshot, (smart_account, virtual_account), terms, change))
         .if_match(Record::customer(smart_account)),
-    Self::Answer { .. } => write(Customers, only_for_the_service()),
+    Self::Answer { .. } => write(Customers, only_for_the_service()).in_steps(),
     Self::CheckResponse { document } =>
         read(Customers, Ok(outdated_warning(snapshot, caller, document.as_bytes())?.unwrap_or_default())),
 
     // Hosting
     Self::ShowHosting => read(Operators, show_hosting(snapshot).map(Reply::Hosting)),
     Self::RemoveHosting => write(Operators, remove_cluster(snapshot, change)),
-    Self::SetHosting(_) => write(Operators, only_while_serving()),
-    Self::Host(_) | Self::StopHosting(_) => write(Billing, only_while_serving()),
+    Self::SetHosting(_) => write(Operators, only_while_serving()).in_steps(),
+    Self::Host(_) | Self::StopHosting(_) => write(Billing, only_while_serving()).in_steps(),
     Self::EndedTenants => read(Billing, ended_tenants(snapshot).map(Reply::Ended)),
 
     // Users and tokens
@@ -229,7 +229,7 @@ plans! { |snapshot, caller, change| {
         find_webhook(snapshot, name)?;
         let message = "only a running central sends webhooks; run `licraft central start`";
         Err::<Reply, _>(refused(RefusalReason::InUse, message))
-    }),
+    }).in_steps(),
 
     // Central itself
     Self::Settings { key } => read(Operators, list_settings(snapshot, key.as_deref()).map(Reply::Settings)),

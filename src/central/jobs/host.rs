@@ -1,6 +1,6 @@
 //! The requests that call the hosting cluster. The cluster calls central back, so they hold no lock of the store.
 
-use crate::api::{Reply, Request};
+use crate::api::{IdempotencyKey, Reply, Request};
 use crate::caller::Caller;
 use crate::hosting::{
     CODE_DAYS, Cluster, ClusterAccess, Hosted, StopHosting, Tenant, cluster_access, forget_tenant, hosted_connection,
@@ -17,9 +17,14 @@ use net::{AdminError, Kind, Problem};
 const CANDIDATES: usize = 5;
 
 /// Carries out `request` if it calls the cluster. The caller has checked the access.
-pub async fn call_cluster(shared: &Shared, caller: &Caller, request: &Request) -> Result<Option<Reply>, Problem> {
+pub async fn call_cluster(
+    shared: &Shared,
+    caller: &Caller,
+    request: &Request,
+    key: Option<IdempotencyKey>,
+) -> Result<Option<Reply>, Problem> {
     Ok(Some(match request {
-        Request::StopHosting(request) => Reply::Done(stop(shared, caller, request.clone()).await?),
+        Request::StopHosting(request) => stop(shared, caller, request.clone(), key).await?,
         Request::Host(site) => Reply::Hosted(host(shared, caller, site.clone()).await?),
         Request::SetHosting(access) => Reply::Done(set_cluster(shared, caller, access.clone()).await?),
         _ => return Ok(None),
@@ -142,7 +147,12 @@ async fn host(shared: &Shared, caller: &Caller, site: Site) -> Result<Hosted, Pr
     saved.await
 }
 
-async fn stop(shared: &Shared, caller: &Caller, request: StopHosting) -> Result<String, Problem> {
+async fn stop(
+    shared: &Shared,
+    caller: &Caller,
+    request: StopHosting,
+    key: Option<IdempotencyKey>,
+) -> Result<Reply, Problem> {
     let wanted = request.site();
     let (access, id) = shared.read(move |snapshot| Ok((cluster_access(snapshot)?, wanted.find(snapshot)?.id))).await?;
     let _one_setup = shared.setups.lock("virtual account", id).await;
@@ -152,8 +162,16 @@ async fn stop(shared: &Shared, caller: &Caller, request: StopHosting) -> Result<
     });
     let (account, site) = found.await?;
     let name = format!("{}/{}", site.smart_account, site.name);
-    let Some(account) = account else { return Ok(format!("{name} is not hosted, so nothing was changed.")) };
+    let Some(account) = account else { return Ok(format!("{name} is not hosted, so nothing was changed.").into()) };
     open(&access).await.map_err(problem)?.delete(&account.account).await.map_err(problem)?;
-    shared.change(&caller.actor, move |snapshot, change| forget_tenant(snapshot, &site, &account, change)).await?;
-    Ok(format!("{name} is no longer hosted. Central keeps the customer and its orders."))
+    let reply = Reply::Done(format!("{name} is no longer hosted. Central keeps the customer and its orders."));
+    let forgotten = shared.change(&caller.actor, move |snapshot, change| {
+        forget_tenant(snapshot, &site, &account, change)?;
+        // From this commit on, the customer can get a new account, which a retry must not delete.
+        if let Some(key) = key {
+            key.keep(snapshot, &reply, change)?;
+        }
+        Ok(reply)
+    });
+    forgotten.await
 }

@@ -74,19 +74,6 @@ fn tags(headers: &HeaderMap, name: HeaderName) -> Vec<String> {
 }
 
 impl Call {
-    /// For a request whose reply must not be kept.
-    pub fn without_key(self) -> Self {
-        Self { key: None, ..self }
-    }
-
-    /// For a request that is safe to repeat, and that commits in several steps.
-    pub fn repeatable(self) -> Result<Self, Problem> {
-        if !self.expected.is_empty() {
-            return Err(invalid("this call does not support If-Match; leave it out"));
-        }
-        Ok(self.without_key())
-    }
-
     /// Another call of the same caller, without the headers of this one.
     pub fn follow_up(&self) -> Self {
         Self { key: None, expected: Vec::new(), ..self.clone() }
@@ -114,11 +101,15 @@ impl Call {
 
     pub async fn reply(self, mut request: Request) -> Result<Reply, Problem> {
         self.check_role(&request)?;
+        // A dry run leaves the key free for the change itself.
+        let is_dry_run = request.plan().only_reads;
         if !self.expected.is_empty() {
             request = request.if_match(self.expected);
         }
         // Outside the condition, because the first attempt has changed the tag.
-        if let Some(key) = self.key {
+        if let Some(key) = self.key
+            && !is_dry_run
+        {
             request = request.once(key);
         }
         self.shared.request(self.caller, request).await
@@ -126,11 +117,6 @@ impl Call {
 
     pub async fn ask(self, request: Request) -> Answer {
         Ok(Json(body(&self.reply(request).await?)).into_response())
-    }
-
-    pub async fn answer_file(self, document: String) -> Result<(Vec<u8>, Option<String>), Problem> {
-        self.check_role(&Request::Answer { document: String::new() })?;
-        self.shared.answer_file(self.caller, document).await
     }
 
     /// Answers with one record and its tag.

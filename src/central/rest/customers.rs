@@ -2,7 +2,7 @@
 
 use super::call::{Answer, Call, Sent, body};
 use super::list::List;
-use super::route::Kind::{IfMatch, Once, Paged, Tagged};
+use super::route::Kind::{IfMatch, Paged, Plain, Tagged};
 use super::route::{Body, DONE, Group, delete, get, patch, post};
 use super::{Named, Wanted, invalid, read};
 use crate::api::{CustomerKey, Reply, Request};
@@ -25,7 +25,7 @@ const LIMIT: usize = 100;
 const VIRTUAL_ACCOUNT: &str = "/accounts/{smart_account}/virtual-accounts/{virtual_account}";
 const MOVE: &str = "/accounts/{smart_account}/virtual-accounts/{virtual_account}/move";
 const IMPORT_QUERY: &str = "dry_run?:boolean dates?:day-first|month-first|year-first decimal?:point|comma encoding? \
-     column?:[string] sheet? similar?:add|skip status?:[string] namesakes?:separate|merge";
+     column?:[string] sheet? hidden?:sell|skip similar?:add|skip status?:[string] namesakes?:separate|merge";
 
 pub fn group() -> Group {
     use Request as R;
@@ -33,13 +33,13 @@ pub fn group() -> Group {
         get("/customers", "List customers", "customers:[CustomerRow]")
             .query("after?:count external_id?")
             .handle(Paged, customers),
-        post("/customers", "Add a customer", "customer:CustomerRow").ask_with(Once, |(), new| add_customer(new)),
+        post("/customers", "Add a customer", "customer:CustomerRow").ask_with(Plain, |(), new| add_customer(new)),
         get("/customers/{customer}", "Show a customer", "customer:Customer").handle(Tagged, customer),
         patch("/customers/{customer}", "Set the details of a customer", DONE)
             .body(Body::json::<CustomerDetails>())
             .handle(IfMatch, set_details),
         get("/accounts", "List accounts", "accounts:[Account]").handle(Paged, accounts),
-        post("/accounts", "Create accounts", DONE).ask_with(Once, |(), new: NewAccount| R::CreateAccount {
+        post("/accounts", "Create accounts", DONE).ask_with(Plain, |(), new: NewAccount| R::CreateAccount {
             smart_account: new.smart_account,
             virtual_accounts: new.virtual_accounts,
         }),
@@ -73,7 +73,7 @@ pub fn group() -> Group {
         post("/import", "Import a spreadsheet", "import:ImportReport")
             .query(IMPORT_QUERY)
             .body(Body::Spreadsheet)
-            .handle(Once, import),
+            .handle(Plain, import),
     ];
     Group { name: "Customers", about: "A customer is a smart account with its virtual accounts.", routes }
 }

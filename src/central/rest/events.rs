@@ -2,11 +2,13 @@
 
 use super::call::{Answer, Call};
 use super::list::List;
-use super::route::Kind::{Once, Paged, Plain};
+use super::route::Kind::{Paged, Plain};
 use super::route::{DONE, Group, delete, get, post};
-use super::{Named, Wanted, invalid};
+use super::{Wanted, invalid};
 use crate::api::Request;
+use crate::events::newest_if_dropped;
 use axum::extract::Query;
+use net::AdminError;
 use serde::Deserialize;
 
 /// The default `limit` of events after a number.
@@ -18,9 +20,9 @@ pub fn group() -> Group {
         get("/events", "List events", "events:[Event]").query("after?:count").handle(Paged, events),
         get("/audit", "List audit entries", "audit:[AuditEntry]").query("after?:count").handle(Plain, audit),
         get("/webhooks", "List webhooks", "webhooks:[Webhook]").ask(Plain, |()| R::Webhooks),
-        post("/webhooks", "Add a webhook", "webhook:NewWebhook").ask_with(Once, |(), webhook| R::AddWebhook(webhook)),
-        delete("/webhooks/{name}", "Delete a webhook", DONE).ask(Once, |name| R::DeleteWebhook { name }),
-        post("/webhooks/{name}/test", "Test a webhook", DONE).handle(Plain, test_webhook),
+        post("/webhooks", "Add a webhook", "webhook:NewWebhook").ask_with(Plain, |(), webhook| R::AddWebhook(webhook)),
+        delete("/webhooks/{name}", "Delete a webhook", DONE).ask(Plain, |name| R::DeleteWebhook { name }),
+        post("/webhooks/{name}/test", "Test a webhook", DONE).ask(Plain, |name| R::TestWebhook { name }),
     ];
     Group { name: "Events", about: "What has happened, to ask for or to receive.", routes }
 }
@@ -31,12 +33,17 @@ struct WantedEvents {
     after: Option<u64>,
 }
 
-async fn events(mut list: List) -> Answer {
-    let request = match list.filters()? {
-        WantedEvents { after: Some(after) } => Request::EventFeed { after, limit: list.needs(LIMIT) },
-        WantedEvents { after: None } => Request::EventFeed { after: 0, limit: u64::MAX },
-    };
-    list.by("after", "seq").ask(request).await
+async fn events(call: Call, mut list: List) -> Answer {
+    let WantedEvents { after } = list.filters()?;
+    let limit = if after.is_some() { list.needs(LIMIT) } else { u64::MAX };
+    let after = after.unwrap_or_default();
+    let request = Request::EventFeed { after, limit };
+    let page = list.by("after", "seq").ask(request.clone()).await?;
+    // Checked last, so that it also covers events that were dropped while the page was read.
+    match call.read(request, move |snapshot, _| newest_if_dropped(snapshot, after)).await? {
+        Some(newest) => Err(AdminError::events_dropped(after, newest).into()),
+        None => Ok(page),
+    }
 }
 
 #[derive(Deserialize)]
@@ -49,8 +56,4 @@ struct After {
 async fn audit(call: Call, query: Wanted<After>) -> Answer {
     let Query(After { after }) = query.map_err(invalid)?;
     call.ask(Request::Audit { after }).await
-}
-
-async fn test_webhook(call: Call, path: Named<String>) -> Answer {
-    call.without_key().ask(Request::TestWebhook { name: path.map_err(invalid)?.0 }).await
 }

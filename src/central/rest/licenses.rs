@@ -2,7 +2,7 @@
 
 use super::call::{Answer, Call, Sent};
 use super::list::List;
-use super::route::Kind::{IfMatch, Once, Paged, Tagged};
+use super::route::Kind::{IfMatch, Paged, Plain, Tagged};
 use super::route::{Body, DONE, Group, delete, get, patch, post};
 use super::{invalid, read};
 use crate::api::Request;
@@ -29,7 +29,7 @@ pub fn group() -> Group {
         get("/old-licenses", "List old licenses", "old-licenses:[OldLicense]").handle(Paged, old_licenses),
         post("/old-licenses", "Set an old license", DONE)
             .body(Body::json::<SetOldLicense>())
-            .handle(Once, set_old_license),
+            .handle(Plain, set_old_license),
     ];
     Group { name: "Licenses", about: "The catalog, the exceptions of customers, and old licenses.", routes }
 }

@@ -13,6 +13,8 @@ mod route;
 mod schemas;
 mod servers;
 
+pub use call::Sent;
+
 use crate::access::find_token;
 use crate::caller::{BillingToken, Caller};
 use crate::metrics::{METRICS_PATH, metrics_page};
@@ -29,7 +31,7 @@ use route::Group;
 use serde::de::DeserializeOwned;
 use std::time::Duration;
 use std::time::Instant;
-use web::body::{BodyLimits, read_to_end};
+use web::body::{BodyLimits, check_length, read_to_end};
 use web::routing::get;
 
 /// A customer may upload a request file over a slow line.
@@ -91,6 +93,9 @@ async fn admit(
         return limited.map_or_else(|wait| super::shared::too_many(peer.ip(), wait), |()| no_token()).into_response();
     };
     recognise(request.extensions());
+    if let Err(problem) = check_length(request.headers(), MAX_DOCUMENT_BYTES) {
+        return problem.into_response();
+    }
     let caller = Caller { actor: format!("token {}", token.id), smart_account: token.smart_account };
     request.extensions_mut().insert(caller);
     if token.billing {

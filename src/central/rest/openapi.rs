@@ -1,7 +1,7 @@
 //! The description of the REST API (OpenAPI 3.1). Tests check each of their calls and answers against it.
 
 use super::at;
-use super::route::Kind::{IfMatch, Once, Paged, Plain, Tagged};
+use super::route::Kind::{IfMatch, Paged, Plain, Tagged};
 use super::route::{Body, Description, Group, Kind, Method, Presence, Route};
 use super::schemas::{self, members, object, schema};
 use documents::DOCUMENT_TYPE;
@@ -33,6 +33,7 @@ const MEANINGS: &[(&str, &str)] = &[
     ("ordered_on", "To replay a request that a restore of central has lost: the day on which it was first made."),
     ("final", "No grace period follows what this request takes away."),
     ("Licraft-Warning", "Says that a repeated response lacks newer orders."),
+    ("hidden", "What to do with the rows of a workbook that are hidden or filtered out."),
     ("similar", "What to do with a row that resembles an existing order."),
     ("encoding", "Of a file that is not Unicode, such as `windows-1252`."),
     ("column", "`TITLE=COLUMN` or `TITLE=ignore`, for a column with another title."),
@@ -52,7 +53,7 @@ const REFUSALS: [(&str, &str); 9] = [
     ("403", "This is not allowed"),
     ("404", "It was not found"),
     ("409", "It exists, or its state does not allow this"),
-    ("413", "The request is too large"),
+    ("413", "The body has more than 4 MiB"),
     ("422", "The Idempotency-Key was used for another request, or the file was not imported"),
     ("429", "Too many requests without a valid token"),
     ("500", "Central failed"),
@@ -123,16 +124,16 @@ fn parameters(place: &str, text: &str) -> Vec<Value> {
 }
 
 fn call(group: &str, route: &Route, bodies: &mut SchemaGenerator) -> Value {
-    let Description { path, summary, query, body, .. } = route.description;
+    let Description { method, path, summary, query, body, .. } = route.description;
     let named: Vec<_> = path.split('/').filter_map(|part| part.strip_circumfix('{', '}')).collect();
     let shared = match route.kind {
         Plain => Vec::new(),
         Paged => parameters("query", "search? limit?:count offset?:count"),
         Tagged => parameters("header", "If-None-Match?"),
-        Once => parameters("header", "Idempotency-Key?"),
-        IfMatch => parameters("header", "Idempotency-Key? If-Match?"),
+        IfMatch => parameters("header", "If-Match?"),
     };
-    let all = [parameters("path", &named.join(" ")), parameters("query", query), shared].concat();
+    let key = parameters("header", if method == Method::Get { "" } else { "Idempotency-Key?" });
+    let all = [parameters("path", &named.join(" ")), parameters("query", query), key, shared].concat();
     let mut call = json!({
         "operationId": summary.to_lowercase().replace(' ', "-"),
         "summary": summary,
@@ -163,6 +164,7 @@ fn responses(&Description { method, path, body, response, .. }: &Description, ki
     let refusals = REFUSALS.into_iter().filter(|(status, _)| is_possible(status));
     let mut all: Value = refusals
         .chain((kind == IfMatch).then_some(("412", "It has changed since it was read")))
+        .chain((path == "/events").then_some(("410", "Events after `after` were dropped; see `resumeAfter`")))
         .chain(calls_cluster.then_some(("502", "The hosting cluster has failed; repeat the call")))
         .map(|(status, why)| {
             (status, json!({ "description": why, "content": content(PROBLEM_JSON, &schema("Problem")) }))

@@ -111,8 +111,6 @@ type Options = Wanted<BookingOptions>;
 
 async fn book(call: Call, options: Options, action: OrderAction, shape: fn(Reply) -> Value) -> Answer {
     let Query(options) = options.map_err(invalid)?;
-    // A dry run leaves the key free for the order itself.
-    let call = if options.dry_run { call.without_key() } else { call };
     let booking = Booking { action, options };
     let (may_invite, follow_up) = (booking.may_invite(), call.follow_up());
     let reply = call.reply(Request::Book(booking)).await?;

@@ -34,7 +34,7 @@ pub enum Method {
     Delete,
 }
 
-/// The headers and parameters that a call shares with others.
+/// The headers and parameters that a call shares with others. Every change also takes an `Idempotency-Key`.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Kind {
     Plain,
@@ -42,9 +42,7 @@ pub enum Kind {
     Paged,
     /// `ETag` and `If-None-Match`.
     Tagged,
-    /// `Idempotency-Key`.
-    Once,
-    /// `Idempotency-Key` and `If-Match`. The plan of the request must name its record.
+    /// `If-Match`. The plan of the request must name its record.
     IfMatch,
 }
 

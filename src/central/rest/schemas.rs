@@ -53,7 +53,9 @@ pub fn all(mut bodies: SchemaGenerator) -> Value {
             all[name]["properties"][field] = all["CustomerDetails"]["properties"][field].clone();
         }
     }
-    all["Problem"] = object("type code title status:count detail hint? retry_after_ms?:count import?:ImportReport");
+    all["Problem"] = object(
+        "type code title status:count detail hint? retry_after_ms?:count resumeAfter?:count import?:ImportReport",
+    );
     all
 }
 

@@ -2,15 +2,16 @@
 
 use super::call::{Answer, Call, Sent};
 use super::list::List;
-use super::route::Kind::{IfMatch, Once, Paged, Plain};
+use super::route::Kind::{IfMatch, Paged, Plain};
 use super::route::{Body, DONE, Group, delete, get, patch, post};
 use super::{Named, Wanted, invalid};
-use crate::api::Request;
+use crate::api::{Reply, Request};
 use crate::servers::{list_registrations, list_servers};
 use axum::extract::{Path, Query};
 use axum::http::header;
 use axum::response::{AppendHeaders, IntoResponse};
 use documents::DOCUMENT_TYPE;
+use net::Problem;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
@@ -20,19 +21,19 @@ pub fn group() -> Group {
     use Request as R;
     let routes = vec![
         post("/invitations", "Create an invitation", "invitation:Invited")
-            .ask_with(Once, |(), new| Request::Invite(new)),
+            .ask_with(Plain, |(), new| Request::Invite(new)),
         get("/registrations", "List registrations", "registrations:[Registration]").handle(Paged, registrations),
-        post("/registrations", "Create a registration code", "id code").ask_with(Once, |(), new: NewRegistration| {
+        post("/registrations", "Create a registration code", "id code").ask_with(Plain, |(), new: NewRegistration| {
             Request::AddCode { smart_account: new.smart_account, virtual_account: new.virtual_account, days: new.days }
         }),
-        delete("/registrations/{id}", "Revoke a registration", DONE).ask(Once, |id| R::RevokeRegistration { id }),
+        delete("/registrations/{id}", "Revoke a registration", DONE).ask(Plain, |id| R::RevokeRegistration { id }),
         post("/registrations/{id}/approve", "Approve a registration", DONE)
-            .ask(Once, |id| R::ApproveRegistration { id }),
+            .ask(Plain, |id| R::ApproveRegistration { id }),
         get("/servers", "List servers", "servers:[Server]").query("closed?:boolean").handle(Paged, servers),
-        post("/servers/{server}/readopt", "Readopt a server", DONE).query("copy?").handle(Once, readopt),
-        post("/servers/{server}/revoke", "Revoke a server", DONE).ask(Once, |server| R::Revoke { server }),
+        post("/servers/{server}/readopt", "Readopt a server", DONE).query("copy?").handle(Plain, readopt),
+        post("/servers/{server}/revoke", "Revoke a server", DONE).ask(Plain, |server| R::Revoke { server }),
         delete("/servers/{server}/accounts/{account}", "Release an account", DONE)
-            .ask(Once, |(server, account)| R::Release { server, account }),
+            .ask(Plain, |(server, account)| R::Release { server, account }),
         patch(OFFLINE, "Set the offline terms", DONE).ask_with(IfMatch, |(smart_account, virtual_account), terms| {
             R::SetOfflineTerms { smart_account, virtual_account, terms }
         }),
@@ -86,7 +87,14 @@ async fn readopt(call: Call, path: Named<String>, query: Wanted<WantedCopy>) -> 
 async fn answer(call: Call, Sent(body): Sent) -> Answer {
     let document =
         input::text::signed(&body).map_err(|why| invalid(format!("the body is not a request file: {why}")))?;
-    let (response, warning) = call.answer_file(document).await?;
+    let follow_up = call.follow_up();
+    let Reply::Document(response) = call.reply(Request::Answer { document }).await? else {
+        return Err(Problem::failed("the reply is not a response file"));
+    };
+    let warning = match follow_up.reply(Request::CheckResponse { document: response.clone() }).await? {
+        Reply::Done(warning) if !warning.is_empty() => Some(warning),
+        _ => None,
+    };
     let warning = AppendHeaders(warning.map(|text| ("licraft-warning", text)));
     Ok(([(header::CONTENT_TYPE, DOCUMENT_TYPE)], warning, response).into_response())
 }

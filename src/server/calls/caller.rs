@@ -1,6 +1,7 @@
 //! The caller of a call, and its request id.
 
 use license::{Action, Digest32, Place, RequestId, Rights, Role, State};
+use machine::{LocalUser, SUDO_USER_KEY};
 use net::{AdminError, Kind};
 use operations::{ACTOR_KEY, ROLE_KEY};
 use pki::ca::{certificate_key, uris};
@@ -20,7 +21,7 @@ pub const ADMIN_URI: &str = "licraft:admin:";
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Peer {
     /// A process on this machine that may open the socket.
-    Local { uid: u32 },
+    Local(LocalUser),
     /// A remote administrator: the name and the hash of the key in the certificate. Each call checks the record.
     Remote { name: String, key_hash: Digest32 },
     /// A member of the cluster that forwards the calls of its own callers, and its current and former keys.
@@ -67,7 +68,7 @@ pub fn remote_role(name: &str, key_hash: &Digest32, state: &State) -> Result<Rol
 /// The caller of a request. The guard adds it to each request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Caller {
-    /// `uid 0`, `admin ops`. It is the same, no matter which node receives the call.
+    /// `uid 0`, `ann via sudo`, `admin ops`. It is the same, no matter which node receives the call.
     pub name: String,
     /// The name in events and the audit log: the caller, and the node that forwarded the call.
     pub actor: String,
@@ -165,12 +166,15 @@ impl Caller {
         }
     }
 
-    /// The caller from `peer`. Only members of the cluster can name another caller; other peers are ignored here. A
+    /// The caller from `peer`. Only members of the cluster and root can name another caller. A
     /// witness and a node that may be a copy are not trusted with changes, so their callers may only read.
     pub fn of(peer: &Peer, metadata: &MetadataMap, state: &State) -> Result<Self, AdminError> {
         match peer {
             // Only root and the group can open the socket. Both administer this machine.
-            Peer::Local { uid } => Ok(Self::new(format!("uid {uid}"), Rights::on_server(Role::SystemAdministrator))),
+            Peer::Local(user) => {
+                let actor = user.actor(text(metadata, SUDO_USER_KEY).as_deref());
+                Ok(Self::new(actor, Rights::on_server(Role::SystemAdministrator)))
+            }
             Peer::Remote { name, key_hash } => {
                 Ok(Self::new(format!("admin {name}"), Rights::on_server(remote_role(name, key_hash, state)?)))
             }
@@ -182,8 +186,7 @@ impl Caller {
                 Err(AdminError::new(Kind::Denied, format!("{name} is not a member of the cluster")))
             }
             Peer::Node { name, witness, .. } => {
-                let caller = metadata.get_bin(ACTOR_KEY).and_then(|v| v.to_bytes().ok());
-                let caller = caller.and_then(|bytes| String::from_utf8(bytes.to_vec()).ok());
+                let caller = text(metadata, ACTOR_KEY);
                 let role = metadata.get(ROLE_KEY).and_then(|v| v.to_str().ok()).and_then(Role::named);
                 match (caller, role) {
                     (Some(caller), Some(role)) => {
@@ -202,12 +205,19 @@ impl Caller {
     }
 }
 
+fn text(metadata: &MetadataMap, key: &str) -> Option<String> {
+    String::from_utf8(metadata.get_bin(key)?.to_bytes().ok()?.to_vec()).ok()
+}
+
 /// The name of the call: a gRPC method, a REST call, or the URL of a form. It is added to each request, next to the
 /// [`Caller`].
 #[derive(Clone, Debug)]
 pub struct Called(pub String);
 
 /// The id that identifies a repeated `request`. `None` if the caller has sent no id.
+///
+/// # Errors
+/// When the id is malformed.
 pub fn request_id<T: Message>(request: &Request<T>) -> Result<Option<RequestId>, AdminError> {
     let Some(value) = request.metadata().get(REQUEST_ID_KEY) else { return Ok(None) };
     let given = value.to_str().ok().and_then(|text| u128::from_str_radix(text, 16).ok()).ok_or_else(|| {

@@ -9,6 +9,7 @@ mod directory;
 pub mod expiry;
 mod jobs;
 mod long_reply;
+mod repeats;
 mod roles;
 mod route;
 mod service;
@@ -21,12 +22,13 @@ mod view;
 
 pub use browser_key::browser_key_problem;
 pub use build_info::Build;
-pub use caller::{Called, Caller, Peer, Permit, REQUEST_ID_KEY};
+pub use caller::{Called, Caller, Peer, Permit, REQUEST_ID_KEY, request_id};
 pub use condition::Expected;
 pub use connectors::notice::address::means as is_same_channel_url;
 pub use connectors::notice::client_certificate;
 pub use jobs::notices::{REPORT_PERIODS, refused_recipients};
 pub use operations::*;
+pub use repeats::Earlier;
 pub use route::{Forwarder, Route};
 pub use service::{Parts, Service};
 pub use services::licenses::{each_license, policy};
@@ -40,7 +42,6 @@ pub use view::View;
 /// Only for `tests/suites/parts`.
 #[doc(hidden)]
 pub mod internals {
-    pub use crate::caller::request_id;
     pub use crate::directory::check_directory_name;
     pub use crate::jobs::denials::wanted;
     pub use crate::jobs::notices::period;

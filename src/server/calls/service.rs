@@ -362,6 +362,12 @@ impl Service {
         answer(self.parts.ledger.propose(0, license::UPKEEP, command).await?).map(drop)
     }
 
+    /// Stores `id` as done. It needs no permit, because it changes nothing else.
+    pub(super) async fn store_request_id(&self, id: RequestId) -> Result<(), AdminError> {
+        let request = license::Request { id: Some(id), actor: license::UPKEEP.to_owned(), command: Command::PassTime };
+        answer(self.parts.ledger.submit(request).await?).map(drop)
+    }
+
     async fn commit(
         &self,
         call: &Call,
@@ -439,13 +445,5 @@ impl Call {
     /// The outcome of the call, if it was made before.
     pub fn answered(&self, state: &State) -> Option<Result<u64, AdminError>> {
         state.answered(&self.id?).map(answer)
-    }
-
-    /// Refuses a request id if a repeated call cannot have the first answer. `why` is the reason.
-    pub fn without_id(&self, why: &str) -> Result<(), AdminError> {
-        match self.id {
-            None => Ok(()),
-            Some(_) => Err(AdminError::new(Kind::Invalid, "this call takes no request id").because(why)),
-        }
     }
 }

@@ -3,6 +3,7 @@
 
 use calls::Peer;
 use futures::Stream;
+use machine::LocalUser;
 use net::{Aside, Listener, Place, Working};
 use std::io;
 use std::os::unix::fs::{PermissionsExt, chown};
@@ -118,10 +119,14 @@ async fn accept_unix(listener: UnixListener, tx: mpsc::Sender<io::Result<Connect
         };
         // Without credentials, the client cannot be identified.
         let Ok(credentials) = stream.peer_cred() else { continue };
-        let peer = Peer::Local { uid: credentials.uid() };
-        if tx.send(Ok(Connection { io: Either::Left(stream), peer, _place: Either::Left(place) })).await.is_err() {
-            return;
-        }
+        let tx = tx.clone();
+        // A slow user database must not hold up other connections.
+        tokio::spawn(async move {
+            let user = tokio::task::spawn_blocking(move || LocalUser::of(credentials.uid(), credentials.pid())).await;
+            // Both fail only if the service is ending.
+            let Ok(peer) = user.map(Peer::Local) else { return };
+            let _ = tx.send(Ok(Connection { io: Either::Left(stream), peer, _place: Either::Left(place) })).await;
+        });
     }
 }
 

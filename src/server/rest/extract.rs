@@ -1,88 +1,57 @@
 //! Reads the client and the parts of a request, with our own error messages.
 
+use super::idempotency::Key;
 use super::{App, MAX_BODY, token};
 use axum::extract::rejection::{BytesRejection, JsonRejection};
 use axum::extract::{FromRequest, FromRequestParts, Request};
 use calls::{Caller, View};
-use http::Method;
-use http::header::{AUTHORIZATION, IF_MATCH};
+use http::header::AUTHORIZATION;
 use http::request::Parts;
 use license::{Account, Action, ApiClient, Place, State, User, VirtualAccount};
 use net::{Problem, recognise};
 use serde::de::DeserializeOwned;
-use std::ops::Deref;
 use std::sync::Arc;
-
-/// With this header, a client names its request, so that a repeated one is recognised.
-const IDEMPOTENCY_KEY: &str = "idempotency-key";
-const MAX_IDEMPOTENCY_KEY: usize = 128;
 
 /// The API client of a request, identified by its access token.
 pub struct Client {
     caller: Caller,
-    /// Only for a [`Repeatable`] call.
-    pub named: Option<Named>,
+    /// Only for a change.
+    pub key: Option<Key>,
 }
 
-/// A request that its client can repeat.
-pub struct Named {
-    pub key: String,
-    /// The method, the path and the condition.
-    pub called: String,
-}
-
-/// The client of a change whose first answer can be repeated. All other calls refuse an `Idempotency-Key`, because they
-/// would ignore it.
-pub struct Repeatable(Client);
-
-impl Deref for Repeatable {
-    type Target = Client;
-
-    fn deref(&self) -> &Client {
-        &self.0
-    }
-}
-
+/// Only for GET. Other methods need [`Changing`](super::idempotency::Changing) or [`Reading`].
 impl FromRequestParts<Arc<App>> for Client {
     type Rejection = Problem;
 
     async fn from_request_parts(parts: &mut Parts, app: &Arc<App>) -> Result<Self, Problem> {
-        let Repeatable(client) = Repeatable::from_request_parts(parts, app).await?;
-        if parts.method != Method::GET {
-            client.without_key()?;
+        if !parts.method.is_safe() {
+            return Err(Problem::failed("this route does not say whether it changes something"));
         }
-        Ok(Self { named: None, ..client })
+        authenticate(parts, app)
     }
 }
 
-impl FromRequestParts<Arc<App>> for Repeatable {
+/// The client of a POST that changes nothing, and so has no use for an `Idempotency-Key`.
+pub struct Reading(pub Client);
+
+impl FromRequestParts<Arc<App>> for Reading {
     type Rejection = Problem;
 
     async fn from_request_parts(parts: &mut Parts, app: &Arc<App>) -> Result<Self, Problem> {
-        let header = parts.headers.get(AUTHORIZATION).and_then(|value| value.to_str().ok());
-        let (scheme, text) = header.and_then(|value| value.split_once(' ')).unwrap_or_default();
-        if !scheme.eq_ignore_ascii_case("bearer") {
-            return Err(unauthorized("the request has no access token"));
-        }
-        let (record, user) = token::holders(app, text.trim()).ok_or_else(|| {
-            unauthorized("the access token has expired, its client was revoked, or its user was changed")
-        })?;
-        recognise(&parts.extensions);
-        let key = parts.headers.get(IDEMPOTENCY_KEY).map(|value| value.to_str().unwrap_or_default().to_owned());
-        if key
-            .as_deref()
-            .map(input::idempotency::key)
-            .is_some_and(|key| key.is_empty() || key.len() > MAX_IDEMPOTENCY_KEY)
-        {
-            let detail = format!("an Idempotency-Key has 1 to {MAX_IDEMPOTENCY_KEY} printable characters");
-            return Err(Problem::invalid(detail));
-        }
-        let mut called = format!("{} {}", parts.method, parts.uri.path());
-        for tag in parts.headers.get_all(IF_MATCH) {
-            called.push_str(&String::from_utf8_lossy(tag.as_bytes()));
-        }
-        Ok(Self(Client { caller: caller(&record, user.as_ref()), named: key.map(|key| Named { key, called }) }))
+        authenticate(parts, app).map(Self)
     }
+}
+
+pub fn authenticate(parts: &Parts, app: &Arc<App>) -> Result<Client, Problem> {
+    let header = parts.headers.get(AUTHORIZATION).and_then(|value| value.to_str().ok());
+    let (scheme, text) = header.and_then(|value| value.split_once(' ')).unwrap_or_default();
+    if !scheme.eq_ignore_ascii_case("bearer") {
+        return Err(unauthorized("the request has no access token"));
+    }
+    let (record, user) = token::holders(app, text.trim())
+        .ok_or_else(|| unauthorized("the access token has expired, its client was revoked, or its user was changed"))?;
+    recognise(&parts.extensions);
+    Ok(Client { caller: caller(&record, user.as_ref()), key: None })
 }
 
 /// If a client acts for a user, it may do only what both may do.
@@ -102,15 +71,6 @@ impl Client {
     /// The state as the client sees it.
     pub const fn view<'a>(&'a self, state: &'a State) -> View<'a> {
         View { state, caller: &self.caller }
-    }
-
-    /// # Errors
-    /// When the client has named its request, although the answer is not stored.
-    pub fn without_key(&self) -> Result<(), Problem> {
-        match self.named {
-            None => Ok(()),
-            Some(_) => Err(Problem::invalid("this call keeps no answer for a repeat; leave Idempotency-Key out")),
-        }
     }
 
     /// The account `name`, if the client may do `action` there.
@@ -146,6 +106,7 @@ impl<T: DeserializeOwned, S: Send + Sync> FromRequest<S> for Body<T> {
 /// Reads a JSON body of at most `largest` bytes. Each error contains the reason.
 pub async fn json_body<T: DeserializeOwned>(request: Request, largest: usize) -> Result<T, Problem> {
     let (head, mut body) = request.into_parts();
+    web::body::check_length(&head.headers, largest)?;
     let kind = head.headers.get(http::header::CONTENT_TYPE).and_then(|kind| kind.to_str().ok());
     if kind.is_some_and(|kind| kind.contains("json")) {
         // A file that Windows has written starts with a byte order mark, or is UTF-16.

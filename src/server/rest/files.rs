@@ -1,7 +1,7 @@
 //! Calls that are not generated from `proto/admin.proto`: those that return a file, and the status of the cluster,
 //! which has the JSON of `licraft ha status`.
 
-use super::extract::{Body, Client};
+use super::extract::{Body, Client, Reading};
 use super::openapi::errors;
 use super::{Answer, Api, App};
 use axum::Router;
@@ -81,7 +81,8 @@ struct NewBackup {
     passphrase: String,
 }
 
-async fn backup(app: Api, client: Client, Body(new): Body<NewBackup>) -> Result<Response, Problem> {
+/// A retry needs the file, so it gets a new backup.
+async fn backup(app: Api, Reading(client): Reading, Body(new): Body<NewBackup>) -> Result<Response, Problem> {
     let asked = app.request(&client, SaveBackupRequest { passphrase: new.passphrase });
     let replies = Cluster::save_backup(&app.context.service, asked).await?;
     let data = axum::body::Body::from_stream(backup_data(replies));

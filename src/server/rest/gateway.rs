@@ -1,7 +1,8 @@
 //! REST, generated from `proto/admin.proto`. Each call with a `google.api.http` option becomes a route. The services of
 //! the command line answer it.
 
-use super::extract::{Repeatable, json_body};
+use super::extract::{Client, json_body};
+use super::idempotency::Changing;
 use super::{Api, App, MAX_BODY, MAX_MEMBERS, MAX_PAGE, MAX_RESPONSE, PAGE, condition};
 use axum::Router;
 use axum::body::Bytes;
@@ -11,11 +12,12 @@ use axum::routing::{MethodFilter, on};
 use futures::TryStreamExt;
 use http::header::{CONTENT_TYPE, ETAG, HeaderName, LINK, LOCATION};
 use http::uri::PathAndQuery;
-use http::{HeaderValue, Method, StatusCode, Uri};
+use http::{HeaderMap, HeaderValue, Method, StatusCode, Uri};
 use net::{AdminError, Problem};
 use prost::bytes::Buf;
 use prost_reflect::{DynamicMessage, FieldDescriptor, MessageDescriptor, MethodDescriptor, ReflectMessage, Value};
 use prost_types::method_options::IdempotencyLevel;
+use proto::admin::Needs;
 use proto::{Fields, POOL, from_json, from_text, is_required};
 use serde_json::Value as Json;
 use std::sync::Arc;
@@ -41,9 +43,10 @@ pub struct Operation {
     pub creates: Option<String>,
     /// Whether this is an additional path of the call.
     pub further: bool,
-    /// Whether a repeated request cannot have the first answer. Either it contains a secret (`debug_redact`), or the
-    /// call can be repeated without harm (`idempotency_level`).
-    keyless: bool,
+    /// Whether its request contains a secret (`debug_redact`).
+    has_secret: bool,
+    /// Whether it has several steps (`idempotency_level`), so that no single command could check a condition.
+    has_steps: bool,
     /// The call that reads the record at the same path, if this call supports a condition.
     pub shown_by: Option<MethodDescriptor>,
 }
@@ -58,7 +61,7 @@ pub fn operations() -> Vec<Arc<Operation>> {
         let own = shown.iter().find(|(_, show)| show.parent_service() == operation.method.parent_service());
         let creates = operation.verb == Method::POST && matches!(operation.method.name(), "Create" | "Request");
         operation.creates = own.filter(|_| creates).map(|(path, _)| path.clone());
-        let changes = operation.verb != Method::GET && !operation.keyless;
+        let changes = operation.verb != Method::GET && !operation.has_secret && !operation.has_steps;
         let show = shown.iter().find(|(path, _)| changes && *path == operation.path);
         operation.shown_by = show.map(|(_, method)| method.clone());
     }
@@ -91,8 +94,8 @@ impl Operation {
             field.options().get_field_by_name("debug_redact").is_some_and(|value| value.as_bool() == Some(true))
         };
         let options = method.method_descriptor_proto().options.as_ref();
-        let harmless = options.is_some_and(|options| options.idempotency_level() == IdempotencyLevel::Idempotent);
-        let secret = method.input().fields().any(redacted);
+        let has_steps = options.is_some_and(|options| options.idempotency_level() == IdempotencyLevel::Idempotent);
+        let has_secret = method.input().fields().any(redacted);
         Some(Self {
             method: method.clone(),
             verb,
@@ -101,7 +104,8 @@ impl Operation {
             answer,
             creates: None,
             further: false,
-            keyless: secret || harmless,
+            has_secret,
+            has_steps,
             shown_by: None,
         })
     }
@@ -118,6 +122,12 @@ impl Operation {
     /// Whether it reads one record, not a list.
     pub fn shows_one(&self) -> bool {
         self.verb == Method::GET && self.answer.is_none()
+    }
+
+    /// Whether it can change something. Some calls use POST only because they need a body.
+    pub fn changes(&self) -> bool {
+        let needs = address(&self.method).map(|address| proto::needs(address.path()));
+        self.verb != Method::GET && needs != Ok(Needs::ActiveNode)
     }
 
     /// The highest number of bytes in its body.
@@ -140,10 +150,12 @@ pub fn routes(operations: &[Arc<Operation>]) -> Router<Arc<App>> {
     })
 }
 
-async fn call(app: Api, client: Repeatable, operation: Arc<Operation>, request: Request) -> Result<Response, Problem> {
-    if operation.keyless {
-        client.without_key()?;
-    }
+async fn call(
+    app: Api,
+    mut client: Changing,
+    operation: Arc<Operation>,
+    request: Request,
+) -> Result<Response, Problem> {
     if operation.largest() > MAX_BODY {
         client.caller().check_before_reading(address(&operation.method)?.path(), &app.state())?;
     }
@@ -152,8 +164,32 @@ async fn call(app: Api, client: Repeatable, operation: Arc<Operation>, request: 
     let paths = paths.map_err(|rejection| Problem::invalid(rejection.body_text()))?;
     let (uri, headers) = (parts.uri.clone(), parts.headers.clone());
     let asked = read(&operation, &paths, Request::from_parts(parts, body)).await?;
-    let window = Window::of(&asked);
-    let mut asked = app.request(&client, asked);
+    let is_dry_run = asked.get_field_by_name("dry_run").is_some_and(|value| value.as_bool() == Some(true));
+    if !operation.changes() || is_dry_run {
+        client.ignore_key();
+    }
+    if operation.has_secret {
+        client.salt_key(&app)?;
+    }
+    let routed = Routed { operation, paths, uri, headers };
+    client.once(app.0, asked, |app, client, asked| carry_out(app, client, routed, asked)).await
+}
+
+/// A request without its message.
+struct Routed {
+    operation: Arc<Operation>,
+    paths: RawPathParams,
+    uri: Uri,
+    headers: HeaderMap,
+}
+
+async fn carry_out(
+    app: Arc<App>,
+    client: Client,
+    Routed { operation, paths, uri, headers }: Routed,
+    mut asked: tonic::Request<DynamicMessage>,
+) -> Result<Response, Problem> {
+    let window = Window::of(asked.get_ref());
     if let Some(expected) = condition::expected(&app, &client, &operation, &paths, &headers).await? {
         asked.extensions_mut().insert(expected);
     }

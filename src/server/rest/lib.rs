@@ -8,6 +8,7 @@ mod examples;
 mod extract;
 mod files;
 mod gateway;
+mod idempotency;
 mod incumbent;
 mod limits;
 mod openapi;
@@ -19,18 +20,16 @@ use axum::extract::{DefaultBodyLimit, OriginalUri, Request};
 use axum::middleware::{Next, from_fn, from_fn_with_state, map_response};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
-use calls::{Called, REQUEST_ID_KEY, Service};
+use calls::Service;
 use documents::MAX_DOCUMENT_BYTES;
-use extract::{Client, Named};
+use extract::Client;
 use http::StatusCode;
 use http::header::{CACHE_CONTROL, CONTENT_TYPE, HeaderValue};
 use license::State;
 use machine::Clock;
 use net::{Limiter, Problem};
-use pki::sha256;
 use std::sync::{Arc, LazyLock};
 use tokio::sync::Mutex;
-use tonic::metadata::MetadataValue;
 use web::body::{BodyLimits, read_to_end};
 
 /// The largest normal body: a list of tokens to revoke, or a certificate with its chain.
@@ -67,6 +66,7 @@ struct App {
     limiter: Limiter,
     /// Locked while the password of a user is checked.
     checking: Mutex<()>,
+    attempts: idempotency::Attempts,
 }
 
 type Api = axum::extract::State<Arc<App>>;
@@ -85,34 +85,24 @@ impl App {
         })
     }
 
-    /// A request of `client` with `message`, under the id that the client has sent.
-    fn request<T: prost::Message>(&self, client: &Client, message: T) -> tonic::Request<T> {
+    /// A request of `client` with `message`, without a request id.
+    fn request<T>(&self, client: &Client, message: T) -> tonic::Request<T> {
         let mut request = tonic::Request::new(message);
         request.extensions_mut().insert(client.caller().clone());
-        let Some(Named { key, called }) = &client.named else { return request };
-        request.extensions_mut().insert(Called(called.clone()));
-        for spelling in input::idempotency::spellings(key) {
-            set_request_id(&mut request, &spelling);
-            if self.context.service.has_answered(&request) {
-                return request;
-            }
-        }
-        set_request_id(&mut request, &input::idempotency::key(key));
         request
-    }
-}
-
-fn set_request_id<T>(request: &mut tonic::Request<T>, key: &str) {
-    // Hexadecimal digits are always valid in metadata.
-    if let Ok(id) = MetadataValue::try_from(hex::encode(&sha256(key.as_bytes())[..16])) {
-        request.metadata_mut().insert(REQUEST_ID_KEY, id);
     }
 }
 
 /// The routes of the API, for the GUI port. Requests must have a [`net::Peer`] extension.
 pub fn router(context: RestContext) -> Router {
     let calls = context.service.routes().into_axum_router();
-    let app = Arc::new(App { context, calls, limiter: Limiter::default(), checking: Mutex::default() });
+    let app = Arc::new(App {
+        context,
+        calls,
+        limiter: Limiter::default(),
+        checking: Mutex::default(),
+        attempts: Default::default(),
+    });
     let operations = gateway::operations();
     let token = post(token::issue).layer(DefaultBodyLimit::max(token::MAX_CREDENTIALS));
     let others = files::routes().merge(incumbent::routes()).route("/oauth/token", token);

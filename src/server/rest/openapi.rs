@@ -10,10 +10,9 @@ use std::sync::Arc;
 
 const ABOUT: &str = "Licensing on this server. Get an access token at `/oauth/token` with the id and the secret of an API \
     client, and send it as `Authorization: Bearer`. A client of an account sees only that account.\n\n\
-    If a change has no answer, repeat it. With the same `Idempotency-Key` header (1 to 128 characters, for example a UUID), it \
-    is made only once, and a repeated request has the first answer for up to a day. Another change with this key is refused \
-    with 422, `idempotency-key-reused`. Some calls refuse the header with 400, because their answer contains a secret or \
-    because they can be repeated without harm.\n\n\
+    If a change has no response, retry it with the same `Idempotency-Key` header (1 to 128 characters, for example a UUID). It \
+    is made only once, and a retry gets the first response for up to a day. After a failover, a call with several steps \
+    returns 409, `already-done`, instead. Another change with this key is refused with 422, `idempotency-key-reused`.\n\n\
     The answer to a GET of one record has an `ETag`. Send it in `If-None-Match` with a GET: if nothing has changed, the answer \
     is 304. Send it in `If-Match` with a change at the same path: if the record has changed, the answer is 412, `changed`. \
     Then read the record again. Calls without `If-Match` in their description refuse it with 400.\n\n\
@@ -55,6 +54,7 @@ pub fn document(operations: &[Arc<Operation>]) -> Value {
             "code": text("The kind of failure, stable: `not-found`"), "title": text("The kind of failure, for people"),
             "status": { "type": "integer", "description": "The HTTP status" }, "detail": text("What is wrong"),
             "type": text("The code as a URI"), "hint": text("What to do next; can be missing"),
+            "resumeAfter": { "type": "integer", "description": "With `events-dropped`: the next value for `after`" },
         },
         "examples": [Problem::not_found("there is no account `TEST`")],
     });
@@ -128,6 +128,12 @@ fn describe_one(operation: &Operation, schemas: &mut Map<String, Value>) -> Valu
     if operation.body {
         let schema = object(operation.outside_path().into_iter(), &mut Map::new(), false);
         described["requestBody"] = json!({ "required": true, "content": { "application/json": { "schema": schema } } });
+    }
+    if operation.changes() {
+        super::idempotency::describe(&mut described);
+    }
+    if method.full_name() == "licraft.admin.Events.List" {
+        described["responses"]["410"] = error("Events after `after` were dropped; see `resumeAfter`");
     }
     describe_condition(operation, &mut described);
     described

@@ -74,10 +74,6 @@ fn a_reused_key_never_acknowledges_another_change() {
     }
     assert_eq!(names(), ["Default"]);
     refused(&delete(&whole, "order 2"), StatusCode::NOT_FOUND, "not-found");
-
-    // These answers are not stored, so a repetition is not possible.
-    let client = (Method::POST, "/api/v1/api-clients");
-    refused(&ask(&caller, &whole, "order 3", client, &json!({})), StatusCode::BAD_REQUEST, "invalid");
 }
 
 #[test]

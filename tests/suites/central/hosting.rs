@@ -9,6 +9,7 @@ use rand::seq::SliceRandom;
 use rand::{RngExt, SeedableRng};
 use serde_json::Value;
 use std::collections::BTreeMap;
+use std::process::Command;
 use testkit::pins::Site;
 use testkit::wait::until;
 
@@ -166,6 +167,36 @@ fn each_sale_reaches_the_cluster_and_a_connection_string_stays() {
         }
         model.check();
     }
+}
+
+/// Posts to central's REST API, and returns the status and the body. The site's clock is years behind, so curl
+/// would not accept its certificate.
+fn post(site: &Site, path: &str, key: &str, body: &str) -> String {
+    let mut curl = Command::new("curl");
+    curl.args(["--silent", "--insecure", "--noproxy", "*", "--write-out", " %{http_code}", "--data-binary", body]);
+    curl.args(["--header", &format!("Idempotency-Key: {key}"), "--oauth2-bearer", &site.fill("$shop.token")]);
+    crate::rest::said(curl.arg(site.fill(&format!("https://$host.central:$port.central/api/v1{path}"))))
+}
+
+#[test]
+fn a_retried_stop_leaves_the_customers_new_account_alone() {
+    let mut site = Model::new().site;
+    site.play("shop = central token create");
+    let stop = |site: &Site| post(site, "/hosting/stop", "stop", r#"{"customer": "North", "force": true}"#);
+    let host = |site: &Site| post(site, "/hosting/customers", "host", r#"{"customer": "North"}"#);
+    let stopped = stop(&site);
+    let hosted = host(&site);
+    assert!(stopped.ends_with(" 200") && hosted.ends_with(" 200"), "{stopped} {hosted}");
+    site.play("kill central\nstart central");
+    assert_eq!(stop(&site), stopped);
+    assert_eq!(site.json("account list").as_array().unwrap().len(), 1);
+
+    site.play("central hosting stop North --force --yes");
+    assert_eq!(host(&site), hosted);
+    assert_eq!(site.json("account list"), serde_json::json!([]));
+    let token = hosted.split_once("://").unwrap().1.split_once('@').unwrap().0;
+    let store = std::fs::read(site.path("central/store.redb")).unwrap();
+    assert!(!String::from_utf8_lossy(&store).contains(token), "the stored reply must be encrypted");
 }
 
 /// The file of the old cluster CA works for only 90 days.

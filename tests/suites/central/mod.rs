@@ -9,6 +9,7 @@ mod customer_pages;
 mod customers;
 mod help;
 mod hosting;
+mod idempotency;
 mod import;
 mod invitation_model;
 mod invitations;

@@ -79,7 +79,7 @@ fn each_order_is_stored_with_its_changes() {
         (None, some("7 perpetual")),
     ];
     assert_eq!(changes, expected, "the newest first, and only real changes");
-    let me = format!("uid {}", rustix::process::getuid().as_raw());
+    let me = machine::own_actor();
     assert!(orders[0]["by"] == me.as_str() && orders[0]["licenseBefore"]["terms"][1]["quantity"] == 5);
     assert_eq!(central.json(&["order", "changes", "--limit", "1"]).as_array().unwrap().len(), 1);
     assert_eq!(central.json(&["order", "changes", "--smart-account", "Else"]), serde_json::json!([]));
@@ -244,7 +244,7 @@ fn the_audit_log_names_every_change_and_shows_when_it_was_altered() {
         "account-rename: Example to Sample",
     ];
     assert_eq!(did[1..], expected);
-    let me = format!("uid {}", rustix::process::getuid().as_raw());
+    let me = machine::own_actor();
     assert!(lines.iter().all(|line| line["actor"] == me.as_str()));
 
     let said = central.ok(&["audit", "verify"]);
@@ -289,7 +289,7 @@ async fn a_running_central_names_who_is_on_its_socket() {
     let Reply::Audit(entries) = scene.central.ask(Request::Audit { after: 0 }).await else { panic!() };
     let answers: Vec<_> = entries.iter().filter(|entry| entry.action == "answer").collect();
     assert_eq!(answers.len(), 1);
-    assert_eq!(answers[0].actor, format!("uid {}", rustix::process::getuid().as_raw()));
+    assert_eq!(answers[0].actor, machine::own_actor());
     assert_eq!(answers[0].detail, format!("synchronization 1 of account TEST of server {SERVER}"));
     let none = entries.iter().all(|entry| !entry.actor.is_empty());
     assert!(none, "requests of servers are not actions of an administrator");
@@ -314,6 +314,22 @@ fn the_order_book_is_imported_once_in_each_format_and_each_central() {
     for format in ["table", "plain", "json"] {
         for (from, to) in [(&first, &first), (&first, &second), (&second, &first)] {
             assert_eq!(copy(from, to, format), [0, 4], "{format}");
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_audit_log_names_the_person_behind_sudo() {
+    let mut central = Central::start().await;
+    for name in ["Running", "Stopped"] {
+        let mut command = Process::new(env!("CARGO_BIN_EXE_licraft"));
+        command.args(["central", "customer", "create", name, "--dir"]).arg(central.home()).env("SUDO_USER", "ann");
+        crate::rest::said(&mut command);
+        let log = central_cli(&central.home(), &["audit", "export"]).1;
+        let entry: serde_json::Value = serde_json::from_str(log.lines().last().unwrap()).unwrap();
+        crate::rest::history::assert_is_ann_if_root(entry["actor"].as_str().unwrap());
+        if central.running.is_some() {
+            central.stop().await;
         }
     }
 }

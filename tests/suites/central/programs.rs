@@ -212,3 +212,31 @@ async fn the_description_has_no_links_to_rust_items() {
     let leaks: Vec<_> = description.split('"').filter(|text| text.contains("[`")).collect();
     assert!(leaks.is_empty(), "{leaks:#?}");
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_shop_is_told_of_dropped_events() {
+    let mut central = Central::start().await;
+    central.stop().await;
+    drop(reopen(&central.home()).await);
+    let store = central::Store::open(&central.home()).unwrap();
+    let mut batch = central::Batch::default();
+    for seq in 6..=10_005 {
+        let event = json!({"seq": seq, "at": seq, "kind": "imported", "server": "", "account": "", "message": ""});
+        batch.put(&format!("event\0{:05}", seq % 10_000), &event);
+    }
+    let mut meta = store.get::<Value>("meta").unwrap().unwrap();
+    meta["last_event"] = 10_005.into();
+    batch.put("meta", &meta);
+    store.commit(batch).unwrap();
+    drop(store);
+    central.serve().await;
+
+    let rest = Rest::new(&central, &[]);
+    let gap = rest.request("GET", "/events?after=4&limit=1").send().await.unwrap();
+    assert_eq!(gap.status(), 410);
+    let gap: Value = gap.json().await.unwrap();
+    assert_eq!((&gap["code"], &gap["resumeAfter"]), (&json!("events-dropped"), &json!(10_005)));
+    for after in [0, 5] {
+        assert_eq!(rest.ok("GET", &format!("/events?after={after}&limit=1"), None).await["events"][0]["seq"], 6);
+    }
+}

@@ -68,7 +68,7 @@ fn accounts_from_request_to_deletion() {
     let list = json(&node, &["account", "list"]);
     assert_eq!(list[0]["name"], "TEST");
     assert_eq!(list[0]["status"], "requested");
-    assert!(list[0]["requestedBy"].as_str().unwrap().starts_with("uid "));
+    assert_eq!(list[0]["requestedBy"], machine::own_actor());
     assert_eq!(list[0]["contact"], "Ann, 555 0100");
     assert_eq!(json(&node, &["account", "list", "--search", "ann, 555"]), list);
     node.run(&["account", "approve", "TEST"]).success();
@@ -409,7 +409,7 @@ fn the_audit_log_names_every_change_and_shows_when_it_was_altered() {
         ],
         "what is refused is no change"
     );
-    assert!(lines[4]["actor"].as_str().unwrap().starts_with("uid "));
+    assert_eq!(lines[4]["actor"], machine::own_actor());
     let said = table(&node, &["audit", "verify"]);
     assert!(said.starts_with("Entries 1 to 6 verified."), "{said}");
     assert_eq!(table(&node, &["audit", "verify", "--file", path]), said);
@@ -741,7 +741,7 @@ fn a_clock_in_doubt_is_shown_and_accepted_and_its_alert_is_cleared() {
     let past = json(&node, &["alert", "list", "--history"]);
     let kinds: Vec<&str> = past.as_array().unwrap().iter().map(|a| a["kind"].as_str().unwrap()).collect();
     assert_eq!(kinds, ["clock-skew", "account-pending"]);
-    let caller = format!("uid {}", rustix::process::geteuid().as_raw());
+    let caller = machine::own_actor();
     assert!(past[0]["cleared"].is_string() && past[0]["clearedBy"] == caller, "{past}");
     let found =
         |args: &[&str]| json(&node, &[&["alert", "list", "--history"], args].concat()).as_array().unwrap().len();

@@ -39,7 +39,8 @@ pub fn shown(site: &mut Site, part: &str) -> Facts {
         facts.extend(answers::values(&name.join(" "), &answer).into_iter().filter(is_data));
     }
     // Root made the pins, and they include the audit entry that a restore writes anew.
-    let caller = format!("\"uid {}\"", rustix::process::geteuid().as_raw());
+    let user = machine::LocalUser::of(rustix::process::geteuid().as_raw(), Some(std::process::id().cast_signed()));
+    let caller = format!("\"{}\"", user.actor(None));
     facts.iter().map(|fact| fact.replace(&caller, "\"uid 0\"")).collect()
 }
 

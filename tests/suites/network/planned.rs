@@ -107,7 +107,7 @@ fn any_two_nodes_start_a_cluster_that_was_stopped_as_a_whole() {
     cluster.run(SECONDARY, &["ha", "start"]);
     let status = cluster.held_by(SECONDARY, SECONDARY);
     assert!(status["verdict"].as_str().unwrap().contains("Run `licraft ha start` on primary-node."), "{status:#}");
-    cluster.event(SECONDARY, "uid 0 asked for a stop of all nodes.");
+    cluster.event(SECONDARY, &format!("{} asked for a stop of all nodes.", machine::own_actor()));
     let refused = cluster.refused(SECONDARY, &["ha", "stop", "--all", "--yes"]);
     assert!(refused.contains("primary-node does not answer"), "{refused}");
     assert_eq!(cluster.ready(VIP), Some(200));
@@ -143,7 +143,7 @@ fn events_name_who_has_asked_and_a_teardown_leaves_no_old_address() {
     let [.., there, back] = &history.as_array().unwrap()[..] else { panic!("{history}") };
     assert!(there["gapMs"].as_u64() > Some(0), "{history}");
     assert_eq!([&there["gapMs"], &back["gapMs"]], [&drill["thereMs"], &drill["backMs"]], "{drill}");
-    cluster.event(PRIMARY, "uid 0 asked for a switchover to secondary-node.");
+    cluster.event(PRIMARY, &format!("{} asked for a switchover to secondary-node.", machine::own_actor()));
     cluster.run(SECONDARY, &["ha", "stop"]);
     cluster.event(PRIMARY, "asked for a stop of secondary-node.");
     cluster.run(PRIMARY, &["ha", "teardown", "--yes"]);
@@ -151,7 +151,7 @@ fn events_name_who_has_asked_and_a_teardown_leaves_no_old_address() {
     for what in ["a drill", "a switchover to secondary-node", "drill-passed", "a stop of secondary-node", "cluster-end"]
     {
         let entry = audit.lines().find(|line| line.contains(what)).unwrap_or_else(|| panic!("no {what} in {audit}"));
-        assert!(entry.contains(r#""actor":"uid 0"#), "{entry}");
+        assert!(entry.contains(&format!(r#""actor":"{}"#, machine::own_actor())), "{entry}");
     }
     assert_eq!(cluster.json(PRIMARY, &["settings", "get", "host-common-name"])[0]["value"], "10.77.0.5");
 }

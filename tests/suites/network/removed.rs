@@ -7,7 +7,11 @@ use testkit::cluster::{Cluster, PRIMARY, SECONDARY, VIP, WITNESS};
 fn told(cluster: &Cluster, node: &str) {
     let status = cluster.status(node, "a retired node", |s| s["cluster"] == "retired");
     let verdict = status["verdict"].as_str().unwrap();
-    assert!(verdict.contains("retired and read-only (removed on ") && verdict.contains(" by uid 0"), "{verdict}");
+    assert!(
+        verdict.contains("retired and read-only (removed on ")
+            && verdict.contains(&format!(" by {}", machine::own_actor())),
+        "{verdict}"
+    );
     let said = cluster.refused(node, &["ha", "promote", "--yes", "--accept-data-loss"]);
     assert!(said.contains("this node is retired"), "{said}");
 }

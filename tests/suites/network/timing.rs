@@ -86,5 +86,9 @@ fn a_promotion_waits_for_the_long_lease_of_a_node_that_is_cut_off() {
     assert!(primary.has(VIP));
     cluster.run(SECONDARY, &["ha", "promote", "--yes"]);
     assert!(!primary.has(VIP));
-    assert!(cluster.run(SECONDARY, &["audit", "export"]).contains("uid 0 asked for the promotion of secondary-node"));
+    assert!(
+        cluster
+            .run(SECONDARY, &["audit", "export"])
+            .contains(&format!("{} asked for the promotion of secondary-node", machine::own_actor()))
+    );
 }

@@ -1,7 +1,7 @@
 //! Who makes a call, and its request id.
 
-use calls::internals::{check_directory_name, request_id};
-use calls::{ACTOR_KEY, Called, Caller, Peer, REQUEST_ID_KEY, ROLE_KEY};
+use calls::internals::check_directory_name;
+use calls::{ACTOR_KEY, Called, Caller, Peer, REQUEST_ID_KEY, ROLE_KEY, request_id};
 use license::{Changes, Command, Member, Millis, Outcome, Rights, Role, Stamp, State, User};
 use net::Kind;
 use proto::admin::UserRef;
@@ -111,5 +111,21 @@ fn a_login_name_may_have_spaces_but_not_pose_as_another_actor() {
     check_directory_name("ann van lee").unwrap();
     for name in ["", "ann\tlee", "uid 0", "api  client 7", "ann via primary"] {
         assert!(check_directory_name(name).is_err(), "{name}");
+    }
+}
+
+#[test]
+fn only_root_can_name_the_person_behind_sudo_and_the_kernel_comes_first() {
+    for (uid, login, claimed, actor) in [
+        (0, None, "ann", "ann via sudo"),
+        (0, Some("bob"), "ann", "bob via sudo"),
+        (0, None, "root", "uid 0"),
+        (0, None, "api client 7", "uid 0"),
+        (1000, None, "ann", "uid 1000"),
+    ] {
+        let peer = Peer::Local(machine::LocalUser { uid, login: login.map(str::to_owned) });
+        let mut metadata = claims();
+        metadata.insert_bin(machine::SUDO_USER_KEY, MetadataValue::from_bytes(claimed.as_bytes()));
+        assert_eq!(Caller::of(&peer, &metadata, &license::State::default()).unwrap().actor, actor);
     }
 }

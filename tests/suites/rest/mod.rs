@@ -1,5 +1,7 @@
 //! Tests the REST API: tokens, the incumbent's formats, permissions, and the API description with a schema fuzzer.
 
+pub mod history;
+mod idempotency;
 mod invitations;
 mod passwords;
 mod privacy;
@@ -813,11 +815,6 @@ fn a_repeated_request_is_carried_out_only_once() {
         assert_eq!(first, second, "{key}");
     }
     assert_eq!(api.node.ledger.state().check(), Vec::<String>::new());
-    // The stored answer could contain a password, or there is nothing to store.
-    for path in ["users", "users/admin/second-factor", "accounts/TEST/synchronization"] {
-        let answer = send("order 9", Method::POST, &format!("/api/v1/{path}"), json!({}));
-        assert!(answer.problem(400).contains("leave Idempotency-Key out"), "{path}");
-    }
 }
 
 #[test]

@@ -1,13 +1,15 @@
 //! API clients: programs with an id and a secret, for one account or the whole server.
 
 use super::page;
+use crate::caller::{REQUEST_ID_KEY, request_id};
 use crate::service::{Call, Service};
 use crate::view::{View, account_name, missing};
 use license::{AccountId, Action, Command, Place, State};
-use net::AdminError;
-use pki::{random, sha256};
+use net::{AdminError, Kind};
+use pki::{equal_secrets, random, sha256};
 use proto::admin::*;
 use proto::time;
+use std::cmp::Reverse;
 use tonic::Request;
 
 impl proto::calls::ApiClients for Service {
@@ -38,21 +40,45 @@ impl proto::calls::ApiClients for Service {
         Ok(api_client_message(&state, client))
     }
 
-    /// Each call creates another client.
     async fn create(&self, request: Request<CreateApiClientRequest>) -> Result<CreateApiClientReply, AdminError> {
+        let given = request.metadata().get(REQUEST_ID_KEY).map(|given| given.as_bytes().to_vec());
+        let repeatable = request_id(&request)?.zip(given);
         let (call, asked) = Call::split(request)?;
-        call.without_id("the secret is not stored, so a repeated request could not get it")?;
-        let (id, secret) = (format!("{:032x}", random::u128()), random::token());
-        let (made, secret_hash) = (id.clone(), sha256(secret.as_bytes()));
+        // The secret is not stored. So that a repeated call gets it on any node, it is derived from the request id.
+        let secret_of = |client: &str| match &repeatable {
+            Some((id, given)) => self.derive_secret(&[given, &id.digest, client.as_bytes()]).map(hex::encode),
+            None => Ok(random::token()),
+        };
+        let id = format!("{:032x}", random::u128());
+        let secret = secret_of(&id)?;
+        let secret_hash = sha256(secret.as_bytes());
         let command = |view: View<'_>| {
             let account = view.account_or_server(&asked.account)?.map(|account| account.id);
             let usual = account.map_or(license::Role::ReadOnly, |_| license::Role::LocalAccountAdministrator);
-            let (role, description) = (asked.role().known().unwrap_or(usual), asked.description);
+            let role = asked.role().known().unwrap_or(usual);
+            let description = asked.description.clone();
             let permit = view.permit(Action::ManageApiClients, place(account))?;
-            Ok((permit, Command::CreateApiClient { id: made, account, role, description, secret_hash }))
+            Ok((permit, Command::CreateApiClient { id: id.clone(), account, role, description, secret_hash }))
         };
         self.change(&call, command).await?;
-        Ok(CreateApiClientReply { id, secret })
+        if repeatable.is_none() {
+            return Ok(CreateApiClientReply { id, secret });
+        }
+        // An earlier call may have created the client, with another id.
+        let state = self.state();
+        let account = call.view(&state).account_or_server(&asked.account)?.map(|account| account.id);
+        let mut clients: Vec<_> = state.api_clients(account).collect();
+        clients.sort_by_key(|client| Reverse(client.created));
+        for client in clients {
+            let secret = secret_of(&client.id)?;
+            if equal_secrets(&client.secret_hash, &sha256(secret.as_bytes())) {
+                return Ok(CreateApiClientReply { id: client.id.clone(), secret });
+            }
+        }
+        Err(AdminError::new(Kind::State, "the API client was created, but its secret is no longer available")
+            .because("the client was revoked, or the keys were rotated")
+            .hint("create another one, and look for the first one in ")
+            .command("api-client list"))
     }
 
     async fn revoke(&self, request: Request<ApiClientRef>) -> Result<(), AdminError> {

@@ -6,7 +6,7 @@ use super::{Replies, time_value};
 use crate::caller::{Caller, Peer};
 use crate::service::{Call, Service};
 use crate::view::View;
-use license::{AccountId, EventValues, State};
+use license::{AccountId, EventValues, Millis, Place, State, Topic};
 use net::{AdminError, Kind};
 use proto::admin::{Event, FollowEventsRequest, ListEventsReply, ListEventsRequest, Severity};
 use proto::{Row, Value, time};
@@ -34,6 +34,7 @@ impl proto::calls::Events for Service {
         let until = Instant::now() + Duration::from_secs(asked.wait);
         loop {
             let (state, wanted) = (self.state(), asked.clone());
+            check_complete(call.view(&state), account, asked.after)?;
             let last = state.meta().last_event;
             let find = move |view: View<'_>, take: Take<'_, Event>| {
                 let mut events: Vec<_> = seen(view, account, wanted.after).collect();
@@ -72,6 +73,8 @@ impl Service {
         mut after: u64,
         tx: mpsc::Sender<Result<Event, AdminError>>,
     ) {
+        // Events before this number are not checked for gaps: the reader knows of them, or has asked for all that are kept.
+        let mut checked_from = if after == 0 { self.state().meta().first_event } else { 0 };
         loop {
             let state = self.state();
             // The caller may have been revoked or removed in the meantime, or may have the key of a replaced node.
@@ -88,9 +91,12 @@ impl Service {
             let news: Vec<Event> =
                 seen(view, account, after).take(BUFFER).map(|event| EventRow::of(view, event).message()).collect();
             let more = news.len() == BUFFER;
+            let has_gap = has_gap(view, account, after.max(checked_from.saturating_sub(1)));
+            let gap = has_gap.then(|| gap_event(&state, after));
+            checked_from = state.meta().first_event;
             after = news.last().map_or(state.meta().last_event, |event| event.number);
             drop(state);
-            for event in news {
+            for event in gap.into_iter().chain(news) {
                 if tx.send(Ok(event)).await.is_err() {
                     return;
                 }
@@ -112,11 +118,62 @@ impl Service {
     }
 }
 
+fn check_complete(view: View<'_>, account: Option<AccountId>, after: u64) -> Result<(), AdminError> {
+    if !has_gap(view, account, after) {
+        return Ok(());
+    }
+    // A number with which `check_wait` lets the caller go on.
+    let meta = view.state.meta();
+    let newest = seen(view, None, meta.first_event.saturating_sub(1)).last();
+    Err(AdminError::events_dropped(after, newest.map_or(meta.last_event, |event| event.seq.0)))
+}
+
+/// Whether the server has dropped events after the number `after` that the caller could have seen. 0 asks for all
+/// events that are kept.
+fn has_gap(view: View<'_>, account: Option<AccountId>, after: u64) -> bool {
+    let state = view.state;
+    // From `first_event` on, no number is missing.
+    let mut older = (after.saturating_add(1)..state.meta().first_event).zip(state.events(after));
+    if after == 0 || older.all(|(number, event)| event.seq.0 == number) {
+        return false;
+    }
+    if account.is_none() && view.sees(Place::Server) {
+        return true;
+    }
+    // The activity of others must not alarm the caller. For its own places, only the day of the last loss is known.
+    let accounts = view.accounts().filter(|known| account.is_none_or(|id| id == known.id));
+    let places = accounts.flat_map(|known| {
+        let virtual_accounts = state.virtual_accounts(known.id).map(|va| Place::VirtualAccount(va.id));
+        virtual_accounts.chain([Place::Account(known.id)])
+    });
+    let losses = places.filter(|place| view.sees(*place));
+    let losses = losses.flat_map(|place| Topic::EVENTS.map(|topic| state.missing_until(place, topic)));
+    losses.flatten().max().is_some_and(|last_loss| {
+        let last_seen = state.events(0).take_while(|event| event.seq.0 <= after).last();
+        last_seen.is_none_or(|event| event.at.0 / Millis::DAY <= last_loss)
+    })
+}
+
+/// Tells the reader of a stream about a gap. It has no number of its own, so it repeats the last one.
+fn gap_event(state: &State, after: u64) -> Event {
+    Event {
+        number: after,
+        time: time(state.now()),
+        severity: Severity::Minor.into(),
+        kind: Kind::EventsDropped.as_str().to_owned(),
+        actor: license::UPKEEP.to_owned(),
+        message: format!("Some events after number {after} are no longer kept."),
+        ..Event::default()
+    }
+}
+
 /// Callers cannot wait for events after one that does not exist yet. Only events that the caller sees count, because
 /// the newest number of the whole server would reveal the activity of others.
 fn check_wait(asked: &ListEventsRequest, view: View<'_>) -> Result<(), AdminError> {
     let why = match asked.wait {
         0 => return Ok(()),
+        // The event that the caller has seen last may have been dropped.
+        1..=MAX_WAIT if asked.after < view.state.meta().first_event => return Ok(()),
         1..=MAX_WAIT if seen(view, None, asked.after.saturating_sub(1)).next().is_some() => return Ok(()),
         // Traffic leaves the log before older events do.
         1..=MAX_WAIT => {

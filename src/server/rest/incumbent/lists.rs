@@ -1,7 +1,7 @@
 //! The lists for scripts and monitoring plug-ins of the incumbent, in the format that they know.
 
 use super::read::{self, Loose};
-use crate::extract::{Client, Path};
+use crate::extract::{Path, Reading};
 use crate::{Answer, Api};
 use axum::body::Body;
 use axum::response::{IntoResponse, Response};
@@ -161,7 +161,7 @@ impl From<admin::License> for License {
 /// The licenses of an account, in the virtual accounts that the client sees.
 pub async fn licenses(
     app: Api,
-    client: Client,
+    Reading(client): Reading,
     Path(account): Path<String>,
     Loose(wanted): Loose<Wanted>,
 ) -> Result<Response, Problem> {
@@ -230,7 +230,7 @@ impl From<admin::Alert> for Alert {
 /// The alerts of an account that the client sees.
 pub async fn alerts(
     app: Api,
-    client: Client,
+    Reading(client): Reading,
     Path(account): Path<String>,
     Loose(wanted): Loose<Wanted>,
 ) -> Answer<Value> {
@@ -305,7 +305,7 @@ impl Device {
 /// script can request all of them at once.
 pub async fn devices(
     app: Api,
-    client: Client,
+    Reading(client): Reading,
     Path(account): Path<String>,
     Loose(wanted): Loose<Wanted>,
 ) -> Result<Response, Problem> {

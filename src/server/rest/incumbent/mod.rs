@@ -73,6 +73,10 @@ pub fn describe(document: &mut Value) {
         if let Ok(example) = serde_json::from_str(example) {
             object["application/json"]["example"] = example;
             call["requestBody"] = json!({ "content": object });
+            // The lists use POST too, and only they are directly below the account.
+            if path.contains('/') {
+                super::idempotency::describe(&mut call);
+            }
         }
         document["paths"][format!("/api/v1/accounts/{{account}}/{path}")][verb] = call;
     }

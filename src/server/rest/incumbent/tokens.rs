@@ -2,14 +2,18 @@
 
 use super::lists::time;
 use super::read::{Loose, flag, number};
-use crate::extract::{Client, Path, Query, Repeatable};
-use crate::{Answer, Api, MAX_PAGE};
+use crate::extract::{Client, Path, Query};
+use crate::idempotency::Changing;
+use crate::{Answer, Api, App, MAX_PAGE};
+use axum::response::Response;
 use license::{Action, TokenId};
 use net::Problem;
 use pki::sha256;
 use proto::admin::{CreateTokenRequest, ListTokensRequest, Token, TokenRef, TokenStatus};
 use proto::calls::Tokens;
 use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+use tonic::Request;
 
 /// A registration token.
 #[derive(Serialize)]
@@ -160,11 +164,10 @@ pub async fn list(
 /// Creates a token.
 pub async fn create(
     app: Api,
-    client: Repeatable,
+    client: Changing,
     Path((account, va)): Path<(String, String)>,
     Loose(new): Loose<NewToken>,
-) -> Answer<TokenMade> {
-    client.virtual_account(Action::ManageTokens, &app.state(), (&account, &va))?;
+) -> Result<Response, Problem> {
     if new.expires_after_days.is_some_and(|days| days < 1) {
         return Err(Problem::invalid("expiresAfterDays is 1 to 365"));
     }
@@ -172,8 +175,8 @@ pub async fn create(
         return Err(Problem::invalid("maxUses is a number of uses, or 0 for any"));
     }
     let asked = CreateTokenRequest {
-        account: account.clone(),
-        virtual_account: va.clone(),
+        account,
+        virtual_account: va,
         description: new.description,
         expires_days: new.expires_after_days.map(i64::unsigned_abs),
         max_uses: new.max_uses.map(i64::unsigned_abs),
@@ -181,7 +184,13 @@ pub async fn create(
         replaces: new.replaces,
         ..Default::default()
     };
-    let made = Tokens::create(&app.context.service, app.request(&client, asked)).await?;
+    client.once(app.0, asked, create_token).await
+}
+
+async fn create_token(app: Arc<App>, client: Client, request: Request<CreateTokenRequest>) -> Answer<TokenMade> {
+    let CreateTokenRequest { account, virtual_account: va, .. } = request.get_ref().clone();
+    client.virtual_account(Action::ManageTokens, &app.state(), (&account, &va))?;
+    let made = Tokens::create(&app.context.service, request).await?;
     let asked = ListTokensRequest { account, virtual_account: va, id: made.id, ..Default::default() };
     let token = Tokens::list(&app.context.service, app.request(&client, asked)).await?.tokens.pop();
     let token = token.ok_or_else(|| Problem::not_found("the token was removed in the meantime"))?;
@@ -192,20 +201,31 @@ pub async fn create(
 /// Revokes tokens. Products that registered with them are not affected.
 pub async fn revoke(
     app: Api,
-    client: Client,
+    client: Changing,
     Path((account, va)): Path<(String, String)>,
-    Loose(asked): Loose<TokensToRevoke>,
+    Loose(TokensToRevoke { tokens }): Loose<TokensToRevoke>,
+) -> Result<Response, Problem> {
+    let message = serde_json::json!(tokens).to_string();
+    client.once(app.0, message, |app, client, _| revoke_tokens(app, client, account, va, tokens)).await
+}
+
+async fn revoke_tokens(
+    app: Arc<App>,
+    client: Client,
+    account: String,
+    va: String,
+    tokens: Vec<String>,
 ) -> Answer<TokensRevoked> {
     let state = app.state();
     let va = client.virtual_account(Action::ManageTokens, &state, (&account, &va))?.id;
-    let mut outcomes = Vec::with_capacity(asked.tokens.len());
-    for token in asked.tokens {
+    let mut outcomes = Vec::with_capacity(tokens.len());
+    for (number, token) in tokens.into_iter().enumerate() {
         let id = token.parse().ok().and_then(|id| state.token(TokenId(id)));
         let known = id.or_else(|| state.token_by_hash(&sha256(token.as_bytes()))).filter(|known| known.va == va);
         let (status, status_message) = match known {
             None => ("ERROR", "there is no such token in this virtual account".to_owned()),
             Some(known) => {
-                let revoke = app.request(&client, TokenRef { id: known.id.0, ..Default::default() });
+                let revoke = app.step(&client, number, TokenRef { id: known.id.0, ..Default::default() });
                 Tokens::revoke(&app.context.service, revoke).await?;
                 ("COMPLETE", String::new())
             }

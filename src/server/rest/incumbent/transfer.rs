@@ -2,12 +2,15 @@
 
 use super::read::{Loose, number};
 use crate::extract::{Client, Path};
-use crate::{Answer, Api};
+use crate::idempotency::Changing;
+use crate::{Answer, Api, App};
+use axum::response::Response;
 use license::Action;
 use net::Problem;
 use proto::admin::TransferLicenseRequest;
 use proto::calls::Licenses;
 use serde::{Deserialize, Serialize};
+use std::sync::Arc;
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
@@ -15,7 +18,7 @@ pub struct Wanted {
     licenses: Vec<Part>,
 }
 
-#[derive(Deserialize)]
+#[derive(Deserialize, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Part {
     license: String,
@@ -35,24 +38,37 @@ pub struct Outcome {
 
 pub async fn transfer(
     app: Api,
-    client: Client,
+    client: Changing,
     Path((account, from)): Path<(String, String)>,
-    Loose(wanted): Loose<Wanted>,
+    Loose(Wanted { licenses }): Loose<Wanted>,
+) -> Result<Response, Problem> {
+    let message = serde_json::json!(licenses).to_string();
+    client.once(app.0, message, |app, client, _| transfer_parts(app, client, account, from, licenses)).await
+}
+
+async fn transfer_parts(
+    app: Arc<App>,
+    client: Client,
+    account: String,
+    from: String,
+    parts: Vec<Part>,
 ) -> Answer<Outcome> {
     client.account(Action::ManageLicenses, &app.state(), &account)?;
-    let mut moved = 0;
-    for Part { license, quantity, target_virtual_account: to } in wanted.licenses {
+    let count = parts.len();
+    for (moved, Part { license, quantity, target_virtual_account: to }) in parts.into_iter().enumerate() {
         let quantity = quantity.and_then(|quantity| u64::try_from(quantity).ok()).unwrap_or_default();
         let (account, from) = (account.clone(), from.clone());
         let asked =
             TransferLicenseRequest { account, license: license.clone(), from, to, quantity, ..Default::default() };
-        if let Err(Problem { detail, .. }) =
-            Licenses::transfer(&app.context.service, app.request(&client, asked)).await.map_err(Problem::from)
-        {
-            let status_message = format!("{license}: {detail}; {moved} before it were transferred");
-            return Ok(axum::Json(Outcome { status: "ERROR", status_message }));
+        if let Err(error) = Licenses::transfer(&app.context.service, app.step(&client, moved, asked)).await {
+            let mut problem = Problem::from(error);
+            problem.detail = format!("{license}: {}; {moved} before it were transferred", problem.detail);
+            // That is no refusal: the transfer may have been made, and a retry must go on from here.
+            if problem.status >= 500 {
+                return Err(problem);
+            }
+            return Ok(axum::Json(Outcome { status: "ERROR", status_message: problem.detail }));
         }
-        moved += 1;
     }
-    Ok(axum::Json(Outcome { status: "SUCCESS", status_message: format!("{moved} transferred") }))
+    Ok(axum::Json(Outcome { status: "SUCCESS", status_message: format!("{count} transferred") }))
 }

@@ -3,8 +3,10 @@
 use super::read::{self, Loose};
 use super::transfer::Outcome;
 use crate::extract::{Client, Path, json_body};
+use crate::idempotency::Changing;
 use crate::{Answer, Api, MAX_BODY};
 use axum::extract::{FromRequest, Request};
+use axum::response::Response;
 use net::Problem;
 use proto::admin::CreateVirtualAccountRequest;
 use proto::calls::VirtualAccounts;
@@ -41,13 +43,16 @@ pub struct New {
 
 pub async fn create(
     app: Api,
-    client: Client,
+    client: Changing,
     Path(account): Path<String>,
     Loose(New { name }): Loose<New>,
-) -> Answer<Outcome> {
+) -> Result<Response, Problem> {
     let asked = CreateVirtualAccountRequest { account, name };
-    VirtualAccounts::create(&app.context.service, app.request(&client, asked)).await?;
-    Ok(axum::Json(Outcome { status: "SUCCESS", status_message: String::new() }))
+    let created = client.once(app.0, asked, |app, _, request| async move {
+        VirtualAccounts::create(&app.context.service, request).await?;
+        Ok(axum::Json(Outcome { status: "SUCCESS", status_message: String::new() }))
+    });
+    created.await
 }
 
 /// The body of our own call. The incumbent has one at the same path, which takes a form with further fields.
