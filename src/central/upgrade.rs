@@ -1,7 +1,7 @@
 //! Converts the store of an older version when central opens it. Each step is one commit.
 
 use crate::customers::index_looks;
-use crate::events::seal_webhook_secrets;
+use crate::events::{seal_webhook_secrets, unroll_audit_ring};
 use crate::local_copies::save_before_upgrade;
 use crate::refusal::Result;
 use crate::sales::{ORDER_TABLE, found_catalog, identify_changes, turn_terms_into_orders};
@@ -90,6 +90,7 @@ fn convert(service: &Service) -> Result<()> {
     if format < 7 {
         let mut change = service.begin("upgrade")?;
         move_logins(&service.snapshot()?, &mut change)?;
+        unroll_audit_ring(&service.snapshot()?, &mut change)?;
         change.meta.format = 7;
         service.finish(change)?;
     }
