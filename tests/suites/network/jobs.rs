@@ -307,9 +307,17 @@ fn a_lost_seat_ends_or_pauses_the_command_and_a_killed_job_vanishes() {
     farm.cluster.host(PRIMARY).block(&format!("ip saddr {}", farm.cluster.host(CLIENT).address()));
     farm.nothing_is_left();
     until("the programs", || {
-        ["killed", "paused", "warned", "dead"].map(|name| farm.state(name)) == ['Z', 'T', 'S', 'Z']
+        ["stubborn", "killed", "paused", "warned", "dead"].map(|name| farm.state(name)) == ['T', 'T', 'T', 'S', 'Z']
     });
     farm.cluster.host(PRIMARY).unblock();
+    for name in ["stubborn", "killed"] {
+        farm.until(&format!("{name}.said"), "the seats are back");
+    }
+    for seat in farm.json("seat list").as_array().unwrap() {
+        if ["stubborn", "killed"].contains(&text(seat, "instance").as_str()) {
+            farm.json(&format!("seat free id:{} SOLVER --yes", seat["instanceId"]));
+        }
+    }
     for name in ["paused", "warned"] {
         farm.until(&format!("{name}.said"), "the seats are back");
         farm.finish(name);

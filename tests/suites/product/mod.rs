@@ -13,6 +13,7 @@ mod life;
 mod listener;
 mod load;
 mod offline;
+mod outages;
 mod protocol;
 mod proxy;
 mod revoked;

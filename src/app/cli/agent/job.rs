@@ -23,7 +23,7 @@ use std::time::{Duration, Instant};
 
 /// How long the seats are tried to be given back. Others wait for them, so this outlasts a slow failover.
 const RETURN_PATIENCE: Duration = Duration::from_secs(10);
-/// The same if an outage has kept the job from starting. It must not prolong `--wait`.
+/// The same if an outage has kept the job from starting, or has outlasted its seats. It must not prolong `--wait`.
 const OUTAGE_PATIENCE: Duration = Duration::from_millis(500);
 
 #[derive(clap::Args, Debug)]
@@ -37,10 +37,11 @@ pub(super) struct Args {
     /// License and count for the command; may be repeated.
     #[arg(long = "license", value_name = "TAG=COUNT", requires = "command")]
     licenses: Vec<LicenseCount>,
-    /// Wait in the queue if too few seats are free. Without a value, there is no timeout.
+    /// Wait in the queue if too few seats are free. Without a value, there is no timeout. A value also limits how long
+    /// an outage may pause the command.
     #[arg(long, value_name = "SECONDS", requires = "command")]
     wait: Option<Option<u64>>,
-    /// What happens to the command if a seat is lost.
+    /// What happens to the command if a server denies its seat. An outage only pauses the command, except with `continue`.
     #[arg(long, value_enum, value_name = "ACTION", default_value_t, requires = "command")]
     on_lost: OnLost,
     /// Token from `licraft token create --ephemeral`. With it and without --dir, the command runs as a job.
@@ -193,11 +194,13 @@ impl Args {
         let outcome = self.run_with_seats(&mut caller, &agent).await;
         let is_outage = matches!(outcome, Ok(Err(NoSeats::Outage(_))));
         let is_expired = matches!(outcome, Ok(Err(NoSeats::Expired(_))));
-        self.give_back(agent, if is_outage { OUTAGE_PATIENCE } else { RETURN_PATIENCE }).await;
+        let status = agent.status();
+        let has_ended_in_outage = status.outage.is_some() && !self.granted(&status);
+        self.give_back(agent, if is_outage || has_ended_in_outage { OUTAGE_PATIENCE } else { RETURN_PATIENCE }).await;
         let exit = match outcome.context("watching the command")? {
             Ok(exit) => exit,
-            Err(NoSeats::Permanent(error)) => return Err(error),
-            Err(NoSeats::Taken(why) | NoSeats::Expired(why) | NoSeats::Outage(why)) => {
+            Err(NoSeats::Permanent(error) | NoSeats::Obstacle(error)) => return Err(error),
+            Err(NoSeats::Taken(why) | NoSeats::NotYet(why) | NoSeats::Expired(why) | NoSeats::Outage(why)) => {
                 let advice = match self.wait {
                     _ if is_expired => "",
                     None if is_outage => "; add --wait to keep trying",

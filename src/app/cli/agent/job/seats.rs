@@ -15,14 +15,21 @@ use tokio::time::{sleep, timeout};
 const TELL: Duration = Duration::from_secs(5);
 /// How long a request that is under way at the end of `--wait` may still take.
 const LAST_RESPONSE: Duration = Duration::from_secs(3);
+/// The pause between two rounds of a command that has started. A restarted server keeps its seats for only one lease.
+const NEXT_ATTEMPT: Duration = Duration::from_secs(1);
 
 /// Why a job has no seats.
 pub(super) enum NoSeats {
-    /// The seats, or the uses of the token, are taken.
+    /// The seats are taken.
     Taken(String),
+    /// The seats may be free, but the uses of the token are taken, the response came after its lease, or a server that
+    /// has just taken over keeps the seats for their holders.
+    NotYet(String),
     /// The seats are no longer paid for.
     Expired(String),
     Outage(String),
+    /// No server has decided, as behind the portal of a hotel or with a full disk. Only a running job waits for its end.
+    Obstacle(CliError),
     Permanent(CliError),
 }
 
@@ -30,7 +37,8 @@ impl From<AgentError> for NoSeats {
     fn from(error: AgentError) -> Self {
         match error.code() {
             "unreachable" => Self::Outage(error.to_string()),
-            "token-exhausted" => Self::Taken(error.to_string()),
+            "token-exhausted" => Self::NotYet(error.to_string()),
+            "untrusted" | "storage" | "locked" => Self::Obstacle(error.into()),
             "not-understood" => Self::Permanent(
                 CliError::from(error).hint("jobs and the queue need a server that is newer than release 0.1"),
             ),
@@ -62,8 +70,11 @@ impl Args {
 
     /// Whether the server denies one of the licenses until the product has released it.
     pub(super) fn has_freed_seat(&self, status: &Status) -> bool {
-        let is_own = |denial: &RefusedLicense| self.licenses.iter().any(|wanted| wanted.tag == denial.tag);
-        status.refused.iter().any(|denial| denial.code == "seat-freed" && is_own(denial))
+        self.own_denials(status).any(|denial| denial.code == "seat-freed")
+    }
+
+    pub(super) fn own_denials<'a>(&'a self, status: &'a Status) -> impl Iterator<Item = &'a RefusedLicense> {
+        status.refused.iter().filter(|denial| self.licenses.iter().any(|wanted| wanted.tag == denial.tag))
     }
 
     /// Releases the licenses that are missing, which ends the denial of a freed seat.
@@ -84,8 +95,31 @@ impl Args {
         self.take(agent, limit).await
     }
 
+    /// As [`Self::take`], for a command that has started. Only a server's denial or the `limit` ends the attempts.
+    pub(super) async fn take_through_outage(&self, agent: &Agent, limit: Option<Duration>) -> Result<(), NoSeats> {
+        let begun = Instant::now();
+        let left = || limit.map(|limit| limit.saturating_sub(begun.elapsed()));
+        let mut told = String::new();
+        loop {
+            let result = self.take(agent, left()).await;
+            let why = match &result {
+                Err(NoSeats::Outage(why) | NoSeats::NotYet(why)) => why.clone(),
+                Err(NoSeats::Obstacle(error)) => error.to_string(),
+                _ => return result,
+            };
+            if left().is_some_and(|left| left <= NEXT_ATTEMPT) {
+                return result;
+            }
+            if why != told {
+                say(format!("still waiting: {why}"));
+                told = why;
+            }
+            sleep(NEXT_ATTEMPT).await;
+        }
+    }
+
     /// Registers a job and gets its licenses. Without a `limit`, it does not join the queue.
-    pub(super) async fn take(&self, agent: &Agent, limit: Option<Duration>) -> Result<(), NoSeats> {
+    async fn take(&self, agent: &Agent, limit: Option<Duration>) -> Result<(), NoSeats> {
         // A registered product still makes its request, or it would take the seats of its last run again.
         let status = agent.status();
         if (status.instance.is_none() || status.reads_only) && self.inherits_all(agent) {
@@ -114,7 +148,11 @@ impl Args {
             let outcome = result.map_err(NoSeats::from).and_then(|()| self.outcome(&agent.status()));
             let is_expired = matches!(outcome, Err(NoSeats::Expired(_)));
             let why = match outcome {
-                Err(NoSeats::Taken(why) | NoSeats::Expired(why) | NoSeats::Outage(why)) if left() >= LOOK => why,
+                Err(NoSeats::Taken(why) | NoSeats::NotYet(why) | NoSeats::Expired(why) | NoSeats::Outage(why))
+                    if left() >= LOOK =>
+                {
+                    why
+                }
                 result => return result,
             };
             // Once is no proof: a job also loses its queue position when it has to register again.
@@ -166,13 +204,16 @@ impl Args {
         let status = &mut status.clone();
         status.refused.retain(|denial| self.licenses.iter().any(|wanted| wanted.tag == denial.tag));
         if status.refused.is_empty() && status.licenses.iter().any(|held| held.lease_seconds_left == Some(0)) {
-            return Err(NoSeats::Taken("the lease has expired".into()));
+            return Err(NoSeats::NotYet("the lease has expired".into()));
         }
         let is_temporary = status.refused.iter().all(|denial| TEMPORARY_DENIALS.contains(&denial.code.as_str()));
         if status.refused.is_empty() || !is_temporary {
             all_granted(status).map_err(|error| NoSeats::Permanent(self.with_vendor_hint(error, status)))?;
         }
         let why = Vec::from_iter(status.refused.iter().map(|denial| denial.detail.as_str())).join(" ");
+        if !status.refused.is_empty() && status.refused.iter().all(is_recovering) {
+            return Err(NoSeats::NotYet(why));
+        }
         let is_expired = status.refused.iter().any(is_withheld);
         Err(if is_expired { NoSeats::Expired(why) } else { NoSeats::Taken(why) })
     }
@@ -189,6 +230,11 @@ impl Args {
             directory::resolve(&self.connection.dir).display()
         ))
     }
+}
+
+/// Whether the server does not know yet which seats are free.
+pub(super) fn is_recovering(denial: &RefusedLicense) -> bool {
+    denial.code == "seats-recovering"
 }
 
 /// Whether only the vendor can help.

@@ -1,7 +1,7 @@
 //! Renews the seats of a running command, and applies `--on-lost`.
 
-use super::super::program::{Exit, Program, say};
-use super::seats::NoSeats;
+use super::super::program::{Exit, LOOK, Program, say};
+use super::seats::{NoSeats, is_recovering};
 use super::{Args, OnLost};
 use client::{Agent, Status};
 use rustix::time::{ClockId, clock_gettime};
@@ -13,12 +13,18 @@ use tokio_util::sync::CancellationToken;
 const SUSPENSION_SECONDS: i64 = 2;
 /// How long a job leaves a freed seat to the colleague for whom the administrator has freed it.
 const LEFT_TO_OTHERS: Duration = Duration::from_secs(60);
+/// How long a job gives its outer job to pause it, before it competes with that job for the seats.
+const LEFT_TO_OUTER_JOB: Duration = LOOK.saturating_mul(5);
 
 /// Why the command no longer just runs.
+#[derive(Clone, Copy)]
 enum Change {
     Exited(Exit),
+    /// A server has denied a seat.
     Lost,
-    /// The lease has expired because the job could not renew it. The seats may well be free.
+    /// A seat has ended without a word from a server, as in an outage. It may well be free.
+    Unconfirmed,
+    /// The same, because the job was suspended.
     Resumed,
 }
 
@@ -73,9 +79,14 @@ impl Args {
                     say("a lease has expired during a suspension; the command is paused until the seats are back");
                     self.wait_limit()
                 }
-                (Change::Lost, _) if outer_jobs < outer_jobs_before => {
+                (_, _) if outer_jobs < outer_jobs_before => {
                     program.pause()?;
                     say("the outer job has ended; the command is paused until it has its own seats");
+                    self.wait_limit()
+                }
+                (Change::Unconfirmed, _) => {
+                    program.pause()?;
+                    say("the seats could not be renewed; the command is paused until they are back");
                     self.wait_limit()
                 }
                 (Change::Lost, _) => return self.give_up(program, agent).await,
@@ -89,7 +100,7 @@ impl Args {
                     program.resume()?;
                     say("the seats are back");
                 }
-                Err(NoSeats::Taken(why) | NoSeats::Expired(why) | NoSeats::Outage(why)) => {
+                Err(NoSeats::Taken(why) | NoSeats::NotYet(why) | NoSeats::Expired(why) | NoSeats::Outage(why)) => {
                     say(why);
                     return self.give_up(program, agent).await;
                 }
@@ -97,10 +108,12 @@ impl Args {
                 Err(NoSeats::Permanent(_)) if self.has_freed_seat(&agent.status()) => {
                     return self.give_up(program, agent).await;
                 }
-                Err(NoSeats::Permanent(error)) => {
+                Err(NoSeats::Permanent(error) | NoSeats::Obstacle(error)) => {
                     say(format!("the wait for the seats has ended\n{error}"));
                     let exit = self.give_up(program, agent).await?;
-                    return Ok(if self.on_lost == OnLost::Continue { exit } else { Exit::Code(error.exit) });
+                    let is_lost_seat = matches!(change, Change::Unconfirmed) && self.on_lost != OnLost::Pause;
+                    let keeps_exit = is_lost_seat || self.on_lost == OnLost::Continue;
+                    return Ok(if keeps_exit { exit } else { Exit::Code(error.exit) });
                 }
             }
         }
@@ -116,7 +129,13 @@ impl Args {
             }
             self.renewing(agent, tokio::time::sleep(LEFT_TO_OTHERS)).await;
         }
-        self.take(agent, limit).await
+        if agent.client().outer_jobs() > 0 {
+            tokio::time::sleep(LEFT_TO_OUTER_JOB).await;
+            if self.granted(&agent.status()) {
+                return Ok(());
+            }
+        }
+        self.take_through_outage(agent, limit).await
     }
 
     async fn next_change(
@@ -132,9 +151,23 @@ impl Args {
             let status = agent.status();
             let was_suspended = suspension.check(&status);
             if !self.granted(&status) {
-                let has_expired = was_suspended && !self.has_freed_seat(&status);
-                return Ok(if has_expired { Change::Resumed } else { Change::Lost });
+                return Ok(self.kind_of_loss(&status, was_suspended));
             }
+        }
+    }
+
+    fn kind_of_loss(&self, status: &Status, was_suspended: bool) -> Change {
+        // Denials from before the end of a lease are those of other processes in the same directory.
+        let has_lapsed = status.licenses.iter().any(|held| held.lease_seconds_left == Some(0));
+        let is_denied = !has_lapsed && self.own_denials(status).any(|denial| !is_recovering(denial));
+        if self.has_freed_seat(status) {
+            Change::Lost
+        } else if was_suspended {
+            Change::Resumed
+        } else if is_denied {
+            Change::Lost
+        } else {
+            Change::Unconfirmed
         }
     }
 
