@@ -46,7 +46,7 @@ impl Jobs {
     pub fn open(&self, user: Option<&str>) -> Result<Client> {
         let [url, ca] = ["url", "ca"].map(|name| format!("{name}={}", self.token[name].as_str().unwrap_or_default()));
         let user = user.map(|user| format!("user={user}"));
-        let settings = [&*url, &ca, "ephemeral=true", "pid=P", "product_type=P", "software_version=1"];
+        let settings = [&*url, &ca, "ephemeral=true", "root=any", "pid=P", "product_type=P", "software_version=1"];
         let job = Client::open_job(Setup::parse(settings.into_iter().chain(user.as_deref()))?)?;
         job.call(Call::Register { token: self.token["token"].as_str().context("no token")?.into(), new_key: false })?;
         Ok(job)

@@ -16,7 +16,7 @@ LICENSES = {"BASE": 1}
 
 def requests(directory: str) -> Generator[None, None, None]:
     """Yields at each grant to one registered agent."""
-    with licraft.Agent(directory, pid="P", software_version="1") as agent:
+    with licraft.Agent(directory, root="any", pid="P", software_version="1") as agent:
         agent.register()
         while True:
             agent.request(LICENSES)
@@ -26,7 +26,7 @@ def requests(directory: str) -> Generator[None, None, None]:
 def checkouts(directory: str) -> Generator[None, None, None]:
     """Yields at each grant to a new checkout. The time to release the previous one counts too."""
     while True:
-        with licraft.Checkout(LICENSES, directory, pid="P", software_version="1", server_wait=10):
+        with licraft.Checkout(LICENSES, directory, root="any", pid="P", software_version="1", server_wait=10):
             yield
 
 

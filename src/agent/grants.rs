@@ -66,9 +66,11 @@ impl Record {
             overdue: false,
             grace_ends: None,
         };
-        match proof.filter(|proof| time < proof.expires) {
+        // An expired proof still sets the limits, or a changed server could lift them by sending an old one.
+        let outlives_expiry = self.needs_proof && !self.require_proof;
+        match proof.filter(|proof| time < proof.expires || outlives_expiry) {
             Some(proof) => self.cut(&mut grant, proof, time),
-            None if self.require_proof => grant.count = Err("Not Proven"),
+            None if self.needs_proof => grant.count = Err("Not Proven"),
             None => {}
         }
         // Overage is not paid for either, but ends with a term that still runs.

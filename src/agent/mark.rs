@@ -16,13 +16,10 @@ pub fn marked_token(root_der: &[u8], random: &str) -> String {
     format!("{}_{random}", mark(&sha256(root_der)))
 }
 
-/// The mark of the tokens for this root, such as `v1a2b3c4d`.
+/// The mark of the tokens for this root, such as `v1a2b3c4d`. `None` for any vendor.
 #[must_use]
-pub fn root_mark(root: &RootPin) -> String {
-    match root {
-        RootPin::Certificate(der) => mark(&sha256(der)),
-        RootPin::Fingerprint(fingerprint) => mark(fingerprint),
-    }
+pub fn root_mark(root: &RootPin) -> Option<String> {
+    root.fingerprint().as_ref().map(mark)
 }
 
 /// The mark of a token, or `None` if it is unmarked.
@@ -47,7 +44,7 @@ mod tests {
         let token = marked_token(b"abc", &"_".repeat(RANDOM_LENGTH));
         assert_eq!(token.len(), 53);
         assert_eq!(token_mark(&token), Some("vba7816bf"));
-        assert_eq!(root_mark(&RootPin::Fingerprint(sha256(b"abc"))), "vba7816bf");
+        assert_eq!(root_mark(&RootPin::Fingerprint(sha256(b"abc"))).as_deref(), Some("vba7816bf"));
         assert_eq!(token_mark(&token[..RANDOM_LENGTH]), None);
         assert_eq!(token_mark(&token.replace('b', "B")), None);
     }

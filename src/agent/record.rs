@@ -6,7 +6,7 @@ use crate::reports::Usage;
 use crate::signed::Signed;
 use crate::time::ServerTime;
 use crate::trust::Trust;
-use crate::{AgentError, Now, Product, Settings, Setup};
+use crate::{AgentError, Now, Product, RootPin, Settings, Setup};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use crypto::jws::{Algorithm, SigningKey};
@@ -221,7 +221,10 @@ pub(super) struct Record {
     pub device: Option<UdiMember>,
     #[serde(default)]
     pub release_date: Option<String>,
-    /// Never stored: the customer can change the state.
+    /// The product has named its vendor, so a license needs a proof. Never stored: the customer can change the state.
+    #[serde(skip)]
+    pub needs_proof: bool,
+    /// That proof must not have expired.
     #[serde(skip)]
     pub require_proof: bool,
     /// Every license ends after its term and its grace period, whatever its policy.
@@ -323,6 +326,7 @@ impl Record {
         let before = self.release();
         let kept_date = self.release_date.take().filter(|_| setup.product.is_none());
         self.local = setup.local;
+        self.needs_proof = setup.settings.root != Some(RootPin::Any);
         self.merge(setup.settings, setup.product)?;
         if self.learned.urls.is_empty() {
             self.learned.urls = former_urls;
@@ -363,7 +367,7 @@ impl Record {
         if let Some(pem) = settings.tls_ca_pem {
             self.set_tls_ca(pem);
         }
-        if let Some(pin) = settings.root {
+        if let Some(pin) = settings.root.filter(|pin| *pin != RootPin::Any) {
             self.trust.pin(pin)?;
             if self.trust.signer().is_none() {
                 // What another vendor has granted does not count.

@@ -1,6 +1,7 @@
 //! What the product and its operator tell the agent.
 
 use crate::message::{DeviceMember, MAX_TEXT, UdiMember, is_day};
+use crate::trust::missing_root;
 use crate::{AgentError, LocalIdentity, RootPin};
 use serde::{Deserialize, Serialize};
 
@@ -11,7 +12,8 @@ pub struct Settings {
     pub urls: Vec<String>,
     /// The authorities that may issue the server's TLS certificate: PEM, or fingerprints (`sha256:…`).
     pub tls_ca_pem: Option<String>,
-    /// The vendor root at which the chain of each answer must end.
+    /// Required at each start: the vendor root at which the chain of each answer must end. Unless it is [`RootPin::Any`],
+    /// a license needs that vendor's proof.
     pub root: Option<RootPin>,
     /// HTTP proxy, with its port. Empty: none.
     pub proxy: Option<String>,
@@ -58,7 +60,7 @@ pub struct Setup {
     pub settings: Settings,
     /// `None` keeps the stored one.
     pub product: Option<Product>,
-    /// A license counts only with the vendor's proof. This is never stored, and it needs [`Settings::root`].
+    /// A license also stops when the vendor's proof expires. This is never stored, and rules out [`RootPin::Any`].
     pub require_proof: bool,
     /// The day on which this version was released: YYYY-MM-DD. Without a `product`, `None` keeps the stored one.
     pub release_date: Option<String>,
@@ -136,9 +138,13 @@ impl Setup {
         })
     }
 
-    pub(super) fn check(&self) -> Result<(), AgentError> {
-        if self.require_proof && self.settings.root.is_none() {
-            let why = "give the vendor root at each start, because the stored one can be changed";
+    /// Finds wrong settings before anything is read or written.
+    #[doc(hidden)]
+    pub fn check(&self) -> Result<(), AgentError> {
+        // The stored root does not count, because the customer can change it.
+        let root = self.settings.root.as_ref().ok_or_else(missing_root)?;
+        if self.require_proof && *root == RootPin::Any {
+            let why = "set `root` to the text of your vendor-root.pem instead of \"any\"";
             return Err(AgentError::invalid("a proof is required, but there is no root to check it", why));
         }
         if let Some(date) = self.release_date.as_ref().filter(|date| !date.is_empty() && !is_day(date)) {

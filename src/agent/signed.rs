@@ -74,7 +74,7 @@ impl Record {
             self.last_failure = Some((self.time.at(now), why));
             (self.wanted, self.authorization, self.in_doubt) = (Some(self.wanted()), None, true);
         }
-        self.in_doubt |= self.require_proof && self.licenses().iter().any(|one| self.proof(&one.tag).is_none());
+        self.in_doubt |= self.needs_proof && self.licenses().iter().any(|one| self.proof(&one.tag).is_none());
     }
 
     fn check_signed(&mut self) -> Result<(), AgentError> {
@@ -192,10 +192,11 @@ mod tests {
         for (setting, why) in [
             ("require_proof=yes", "true or false"),
             ("require_proof=true", "no root"),
+            ("root=", "vendor-root.pem"),
             ("release_date=2026-02-30", "YYYY-MM-DD"),
             ("release_date=2026-02-3", "YYYY-MM-DD"),
         ] {
-            let setup = Setup::parse(["pid=P", "sn=1", "product_type=P", "software_version=1", setting]);
+            let setup = Setup::parse(["pid=P", "software_version=1", "root=any", setting]);
             let error = setup.and_then(|setup| Core::open_with(None, setup, Now::default())).err().unwrap();
             assert!(error.to_string().contains(why), "{error}");
         }

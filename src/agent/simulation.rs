@@ -17,7 +17,10 @@ impl Core {
         der.extend(crypto::sha256(product.sn.as_bytes()));
         let mut record = Record::new(Key(SigningKey::from_pkcs8_der(&der)?.into()), now);
         record.trust = other.map(|other| other.record.trust.clone()).unwrap_or_default();
-        Ok(Self { simulated: true, ..Self::with(record, Setup::new(settings, Some(product)), now)? })
+        let mut core = Self { simulated: true, ..Self::with(record, Setup::new(settings, Some(product)), now)? };
+        // It keeps no proofs.
+        core.record.needs_proof = false;
+        Ok(core)
     }
 
     /// Forgets the usage records, and sets whether the next signatures are checked.

@@ -20,18 +20,36 @@ pub enum RootPin {
     Certificate(Vec<u8>),
     /// SHA-256 of the root's DER. The first answer contains the root, and it must match.
     Fingerprint([u8; 32]),
+    /// The root of the first answer is pinned, and no license needs a proof. The product then also runs on licenses from
+    /// a central that the customer has started.
+    Any,
 }
 
 impl RootPin {
-    /// Reads a fingerprint, or PEM whose last certificate is the root.
+    /// Reads a fingerprint, PEM whose last certificate is the root, or the word `any`.
     ///
     /// # Errors
-    /// When it is neither.
+    /// When it is none of these.
     pub fn read(text: &str) -> Result<Self, AgentError> {
-        if !text.contains("-----BEGIN") {
-            return Self::from_fingerprint(text);
+        match text {
+            "" => Err(missing_root()),
+            "any" => Ok(Self::Any),
+            _ if text.contains("-----BEGIN") => {
+                Ok(Self::Certificate(certificates_from_pem(text.as_bytes())?.pop().unwrap_or_default()))
+            }
+            _ => Self::from_fingerprint(text),
         }
-        Ok(Self::Certificate(certificates_from_pem(text.as_bytes())?.pop().unwrap_or_default()))
+    }
+
+    /// The SHA-256 of the root. `None` for any vendor.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn fingerprint(&self) -> Option<[u8; 32]> {
+        match self {
+            Self::Certificate(der) => Some(sha256(der)),
+            Self::Fingerprint(fingerprint) => Some(*fingerprint),
+            Self::Any => None,
+        }
     }
 
     /// Reads a fingerprint of 64 hexadecimal digits, with or without colons.
@@ -44,6 +62,14 @@ impl RootPin {
             why: "expected SHA-256 as 64 hexadecimal digits, not the name of a file".into(),
         })
     }
+}
+
+pub(super) fn missing_root() -> AgentError {
+    AgentError::invalid(
+        "the vendor root is missing",
+        "build the text of your vendor-root.pem into the product as the setting `root`, or set it to \"any\" \
+         (`RootPin::Any` in Rust) to accept the licenses of every vendor",
+    )
 }
 
 /// The pinned root and the newest signer.
@@ -83,6 +109,7 @@ impl Trust {
                 (Some(STANDARD.encode(&der).into()), hex::encode(sha256(&der)))
             }
             RootPin::Fingerprint(hash) => (None, hex::encode(hash)),
+            RootPin::Any => return Ok(()),
         };
         // The stored root and the stored fingerprint can each have been changed.
         let fits = |stored: &str| decode(stored).is_ok_and(|der| hex::encode(sha256(&der)) == fingerprint);

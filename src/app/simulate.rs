@@ -226,7 +226,7 @@ impl Worker {
         };
         let settings = Settings {
             urls: vec![load.url.to_string()],
-            root: load.root.clone(),
+            root: Some(load.root.clone().unwrap_or(RootPin::Any)),
             timeout_ms: Some(PATIENCE_MS),
             user: self.shared.has_names.then(|| format!("user{serial}")),
             ..Settings::default()

@@ -81,7 +81,8 @@ async fn until_granted(scene: &Scene, killed: Instant) -> Result<Duration> {
         .iter()
         .map(|(tag, count)| LicenseCount { tag: (*tag).to_owned(), count: *count })
         .collect();
-    let mut agent = Agent::open(&scene.agent_dir(&PRODUCTS[0]), Settings::default(), None)?.with_patience(PATIENCE);
+    let settings = Settings { root: Some(scene.root_pin()?), ..Settings::default() };
+    let mut agent = Agent::open(&scene.agent_dir(&PRODUCTS[0]), settings, None)?.with_patience(PATIENCE);
     agent.request(licenses).await.context("no license was granted after the kill")?;
     Ok(killed.elapsed())
 }

@@ -21,10 +21,12 @@ const RUN_TIME: Duration = Duration::from_secs(120);
 pub fn start(scene: &Scene) -> Result<()> {
     let Some(token) = &scene.job_token else { return Ok(()) };
     let ca = std::fs::read_to_string(scene.ca_file()).context("reading the CA file")?;
+    let root = scene.root_pin()?;
     for user in USERS.into_iter().chain([INTERN]) {
         let settings = Settings {
             urls: vec![scene.plan.product_url()],
             tls_ca_pem: Some(ca.clone()),
+            root: Some(root.clone()),
             user: Some(user.into()),
             ..Settings::default()
         };

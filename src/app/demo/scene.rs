@@ -262,6 +262,12 @@ impl Scene {
         self.plan.central_dir().join("vendor-root.pem")
     }
 
+    /// The vendor root as a product has it built in.
+    pub(super) fn root_pin(&self) -> Result<agent::RootPin> {
+        let pem = std::fs::read_to_string(self.vendor_root()).context("reading the vendor root")?;
+        Ok(agent::RootPin::read(&pem)?)
+    }
+
     #[must_use]
     pub fn agent_dir(&self, product: &Product<'_>) -> PathBuf {
         self.plan.dir.join("products").join(product.host)

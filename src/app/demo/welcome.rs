@@ -47,6 +47,7 @@ fn export_line(scene: &Scene) -> Result<String> {
     let plan = &scene.plan;
     let ca_file = std::fs::read(scene.ca_file()).context("reading the CA file")?;
     let ca = agent::message::pins(&pki::ca::certificates_from_pem(&ca_file)?);
+    let root = hex::encode(scene.root_pin()?.fingerprint().context("the demo has no vendor root")?);
     let url = plan.product_url();
     let token = &scene.token;
     let connection = agent::ConnectionString::new(&url, &ca, token, false);
@@ -55,7 +56,7 @@ fn export_line(scene: &Scene) -> Result<String> {
     let endpoints: Vec<_> = data_nodes.map(|node| format!("unix:{}", plan.socket(node).display())).collect();
     Ok(format!(
         "export WORK={} LICRAFT_ENDPOINT={} LICRAFT_CENTRAL_DIR={} LICRAFT_CONNECTION={connection} \
-         URL={url} CA={ca} TOKEN={token}",
+         URL={url} CA={ca} TOKEN={token} VENDOR_ROOT={root}",
         word(plan.dir.display()),
         word(endpoints.join(",")),
         word(plan.central_dir().display()),

@@ -111,6 +111,7 @@ pub struct licraft_license {
 
 /// Opens an agent that keeps its state in `folder`, and speaks HTTPS. Returns NULL after an error.
 /// `settings` are texts of the form NAME=VALUE, with NULL after the last one.
+/// "root" is required: the text of your vendor-root.pem, or "any" to accept the licenses of every vendor.
 /// If `folder` is NULL, it uses the default directory of this product, user and host. With "ephemeral=true", it is a
 /// job, which has none.
 /// `clock` is normally NULL. In tests, it can change the real values that it finds in `now`.

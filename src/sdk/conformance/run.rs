@@ -68,6 +68,8 @@ pub(crate) struct Run {
     nonces: BTreeSet<String>,
     /// Replaces the lease in each response, for a checkout, which has the real clocks.
     pub lease_seconds: Option<u64>,
+    /// The responses that [`Self::serve`] sends have no proofs.
+    pub withholds_proofs: bool,
     /// That of the last response that had one.
     pub seat_key: Option<SeatKey>,
     /// A restored state uses old numbers.
@@ -129,6 +131,7 @@ impl Run {
             nonces: BTreeSet::new(),
             restored: false,
             lease_seconds: None,
+            withholds_proofs: false,
             seat_key: None,
             lacks_part: false,
             begun: machine::now(),
@@ -419,6 +422,7 @@ impl Run {
             Some(authorized) => reply.with_authorized(&self.with_own_lease(authorized)?)?,
             None => self.with_own_lease(reply)?,
         };
+        let reply = if self.withholds_proofs { reply.without_proofs()? } else { reply };
         self.reply(sent, &reply);
         Ok(reply.json())
     }

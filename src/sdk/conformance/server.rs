@@ -1,6 +1,7 @@
 //! The real rules and the real product port of a server, in memory, with a clock that can be moved.
 
-use agent::message::{ANSWER_TYP, PATHS, thumbprint};
+use crate::vendor::{Vendor, central};
+use agent::message::{ANSWER_TYP, PATHS, Proofs, SignedAnswer, thumbprint};
 use anyhow::{Context, Result, bail, ensure};
 use ledger::{Ledger, MemoryLedger};
 use license::{
@@ -74,6 +75,8 @@ pub(crate) struct Signer {
     pub key: SigningKey,
     pub ca: Authority,
     pub chain: Vec<Vec<u8>>,
+    /// The vendor's proofs of all licenses of its account.
+    pub proofs: Proofs,
 }
 
 impl Signer {
@@ -83,7 +86,7 @@ impl Signer {
         let ca = authority(algorithm, |csr| issuing.issue_account_ca(csr, "Account CA", account, now, 3_000))?;
         let own = ca.issue_leaf(&csr(&key, "signer")?, leaf)?;
         let chain = [&own, ca.cert_der(), issuing.cert_der(), root.cert_der()].map(<[u8]>::to_vec).into();
-        Ok(Self { key, ca, chain })
+        Ok(Self { key, ca, chain, proofs: Vendor::new(root, &central())?.proves_all(account, &entitlements())? })
     }
 
     pub fn header(&self) -> Header {
@@ -95,7 +98,9 @@ impl Signer {
     }
 
     pub fn sign_with(&self, header: Header, payload: &Value) -> Result<Reply> {
-        let body = serde_json::to_vec(&Jws::sign(&self.key, header, payload.to_string().as_bytes())?)?;
+        let jws = Jws::sign(&self.key, header, payload.to_string().as_bytes())?;
+        let proofs = (payload["type"] == "authorized").then(|| self.proofs.clone());
+        let body = serde_json::to_vec(&SignedAnswer { jws, proofs })?;
         Ok(Reply { status: payload["status"].as_u64().unwrap_or(200).try_into()?, body })
     }
 }
@@ -118,6 +123,7 @@ impl Reply {
         let mut body: Value = serde_json::from_slice(&self.body).unwrap_or_default();
         if let Some(fields) = body.as_object_mut() {
             fields.remove("authorized");
+            fields.remove("proofs");
         }
         let payload = serde_json::from_value::<Jws>(body.clone()).ok().and_then(|jws| jws.payload_unverified().ok());
         payload.map_or(body, |payload| serde_json::from_slice(&payload).unwrap_or_default())
@@ -127,6 +133,15 @@ impl Reply {
     pub(crate) fn authorized(&self) -> Option<Self> {
         let body: Value = serde_json::from_slice(&self.body).ok()?;
         Some(Self { status: self.status, body: body.get("authorized")?.to_string().into() })
+    }
+
+    /// As a changed server sends it.
+    pub(crate) fn without_proofs(&self) -> Result<Self> {
+        let mut body: Value = serde_json::from_slice(&self.body)?;
+        if let Some(fields) = body.as_object_mut() {
+            fields.remove("proofs");
+        }
+        Ok(Self { status: self.status, body: body.to_string().into() })
     }
 
     pub(crate) fn with_authorized(&self, authorized: &Self) -> Result<Self> {
@@ -179,17 +194,17 @@ impl Server {
             signer_cert: Vec::new(),
         };
         must(&memory, Command::ApproveAccount { account, keys })?;
-        must(
-            &memory,
-            Command::ActivateAccount {
-                account,
-                ca_chain: signer.chain[1..].into(),
-                signer_cert: signer.chain[0].clone(),
-                entitlements: entitlements(),
-                response: [0; 32],
-                signed: None,
-            },
-        )?;
+        let activate = Command::ActivateAccount {
+            account,
+            ca_chain: signer.chain[1..].into(),
+            signer_cert: signer.chain[0].clone(),
+            entitlements: entitlements(),
+            response: [0; 32],
+            signed: None,
+        };
+        let Proofs { chain, licenses } = signer.proofs.clone();
+        let proven = CommandOptions { proofs: license::Proofs { chain, licenses }, ..CommandOptions::default() };
+        must(&memory, memory.state().command_with(activate, proven))?;
         let va = memory.state().account(account).context("no account")?.default_va;
         let token = |text: &str| Command::CreateToken {
             va,

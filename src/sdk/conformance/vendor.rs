@@ -6,10 +6,11 @@ use agent::message::{PROOF, PROOF_TYP, Proofs, SignedAnswer};
 use anyhow::{Result, ensure};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use license::Millis;
+use license::{Entitlement, Millis};
 use pki::ca::{Authority, Leaf, Purpose, csr};
 use pki::jws::{Algorithm, Header, Jws, SigningKey};
 use serde_json::{Value, json};
+use std::collections::BTreeMap;
 
 pub(crate) struct Vendor {
     pub key: SigningKey,
@@ -48,9 +49,31 @@ impl Vendor {
     }
 
     pub fn signs(&self, typ: &str, payload: &Value) -> Result<Proofs> {
-        let jws = Jws::sign(&self.key, Header::typ(typ), payload.to_string().as_bytes())?;
-        let chain = self.chain.iter().map(|der| STANDARD.encode(der)).collect();
-        Ok(Proofs { chain, licenses: [("BASE".into(), jws.compact())].into() })
+        self.signs_each(typ, [("BASE".to_owned(), payload.clone())])
+    }
+
+    /// The proofs of an account that has 10 of each of these licenses for ever.
+    pub fn proves_all(&self, account: u64, licenses: &[Entitlement]) -> Result<Proofs> {
+        let now = machine::now();
+        let claim = |license: &Entitlement| {
+            json!({
+                "account": format!("licraft:account:{account}"),
+                "tag": license.tag,
+                "issued": now.0,
+                "expires": now.plus(180 * Millis::DAY).0,
+                "policy": license.policy,
+                "terms": [{"quantity": 10, "start": 0, "end": null}],
+            })
+        };
+        self.signs_each(PROOF_TYP, licenses.iter().map(|license| (license.tag.clone(), claim(license))))
+    }
+
+    fn signs_each(&self, typ: &str, payloads: impl IntoIterator<Item = (String, Value)>) -> Result<Proofs> {
+        let mut licenses = BTreeMap::new();
+        for (tag, payload) in payloads {
+            licenses.insert(tag, Jws::sign(&self.key, Header::typ(typ), payload.to_string().as_bytes())?.compact());
+        }
+        Ok(Proofs { chain: self.chain.iter().map(|der| STANDARD.encode(der)).collect(), licenses })
     }
 }
 
@@ -104,7 +127,7 @@ impl Run {
         let mut license = json!({"tag": "BASE", "name": "BASE", "count": 1, "status": "in-compliance"});
         license["attributes"] = json!({"edition": "enterprise"});
         let all = json!({"status": "authorized", "expires": self.day(900), "licenses": [with(license, claims)]});
-        let jws = serde_json::from_slice(&self.server.signer.sign(&with(answer, &all))?.body)?;
+        let SignedAnswer { jws, .. } = serde_json::from_slice(&self.server.signer.sign(&with(answer, &all))?.body)?;
         Ok(Reply { status: 200, body: serde_json::to_vec(&SignedAnswer { jws, proofs })? })
     }
 
@@ -117,6 +140,11 @@ impl Run {
         self.reply(sent, &reply);
         ensure!(self.next()?.is_err_and(|line| line.starts_with("ok")), "the answer was not accepted");
         Ok(serde_json::from_slice(&reply.body)?)
+    }
+
+    /// The same, with the proofs that the server has, which set no limit.
+    pub fn grant_proven(&mut self, claims: &Value) -> Result<SignedAnswer> {
+        self.grant(claims, Some(self.server.signer.proofs.clone()))
     }
 
     /// The same, with the genuine proof of [`Self::sold`].

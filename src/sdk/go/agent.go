@@ -17,12 +17,12 @@ type Device struct {
 	HostName string `json:"host_name,omitempty"`
 }
 
-// Config describes the product and its server. Only PID is required.
+// Config describes the product and its server. Only PID and Root are required.
 type Config struct {
 	Folder string   // Holds the state. Several processes can share it. Default: one for this PID, user and host.
 	URLs   []string // The addresses of the server. Default: those of Connection, or the stored ones of a registered product.
 	CA     string   // The TLS authorities: PEM, or "sha256:HEX" with commas between. Required with URLs.
-	Root   string   // The vendor root: PEM or a fingerprint. If empty, the first answer is believed.
+	Root   string   // Your vendor root, built into the product: PEM or a fingerprint. "any" accepts the licenses of every vendor.
 	Proxy  string   // http://HOST:PORT or http://NAME:PASSWORD@HOST:PORT. Default: LICRAFT_PROXY.
 
 	PID, SN                                string   // The product id and the serial number. Without an SN, the machine counts as the device.
@@ -36,7 +36,7 @@ type Config struct {
 	Log     *log.Logger   // Gets the problems that no call returns. Default: log.Default().
 
 	ReleaseDate  string // The day of this release, as YYYY-MM-DD. The vendor's maintenance date is compared with it.
-	RequireProof bool   // A license counts only with the vendor's proof. Needs Root. Build both into the product.
+	RequireProof bool   // A license also stops when the vendor's proof expires. Root must not be "any".
 	Ephemeral    bool   // The product is a job: it needs a token for jobs, and no Folder and no SN.
 
 	// Connection is licraft://TOKEN@HOST:PORT/sha256:HEX, as `licraft token create` prints it. It gives the defaults
@@ -160,6 +160,10 @@ func newAgent(config Config, isCheckout bool) (*Agent, error) {
 	if config.PID == "" {
 		return nil, fail(CodeInvalid, "the Config is not complete: set PID")
 	}
+	root, err := config.roots()
+	if err != nil {
+		return nil, err
+	}
 	if config.Folder == "" && !config.Ephemeral {
 		folder, err := config.defaultFolder()
 		if err != nil {
@@ -167,8 +171,8 @@ func newAgent(config Config, isCheckout bool) (*Agent, error) {
 		}
 		config.Folder = folder
 	}
-	if config.RequireProof && config.Root == "" {
-		return nil, fail(CodeInvalid, "cannot check proofs: Config.Root is empty; with RequireProof, set it to the root certificate of the vendor")
+	if config.RequireProof && config.Root == anyVendor {
+		return nil, fail(CodeInvalid, "cannot check proofs for any vendor; with RequireProof, set Config.Root to the text of your vendor-root.pem")
 	}
 	if _, err := time.Parse("2006-01-02", config.ReleaseDate); err != nil && config.ReleaseDate != "" {
 		return nil, fail(CodeInvalid, "Config.ReleaseDate %q is no date; write YYYY-MM-DD", config.ReleaseDate)
@@ -191,7 +195,7 @@ func newAgent(config Config, isCheckout bool) (*Agent, error) {
 	if config.ProductType == "" {
 		config.ProductType = config.PID
 	}
-	a := &Agent{config: config, calling: make(chan struct{}, 1), seatFiles: seatFilesOfEnvironment()}
+	a := &Agent{config: config, root: root, calling: make(chan struct{}, 1), seatFiles: seatFilesOfEnvironment()}
 	a.isCheckout = isCheckout
 	a.enforces = isCheckout && !config.NoEnforce
 	if err := a.findNames(isCheckout); err != nil {
@@ -207,9 +211,6 @@ func newAgent(config Config, isCheckout bool) (*Agent, error) {
 	a.uptime, a.tasks = uptime.Milliseconds(), a.newTasks()
 	if a.ca, err = parseAnchors(a.config.CA); err != nil {
 		return nil, fail(CodeInvalid, "cannot read Config.CA: %w; use the value that came with the token", err)
-	}
-	if a.root, err = config.roots(); err != nil {
-		return nil, err
 	}
 	if err := a.readServers(); err != nil {
 		return nil, err

@@ -60,7 +60,7 @@ func TestEdDSAAnswer(t *testing.T) {
 }
 
 func TestStateFile(t *testing.T) {
-	config := Config{Folder: t.TempDir(), PID: "P", SN: "1"}
+	config := Config{Folder: t.TempDir(), PID: "P", Root: anyVendor, SN: "1"}
 	a, err := Open(config)
 	must(t, err)
 	second, err := Open(config)
@@ -91,7 +91,7 @@ func TestReadersDoNotWaitForTheNetwork(t *testing.T) {
 	defer silent.Close()
 	defer close(release)
 	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: silent.Certificate().Raw})
-	a, err := Open(Config{Folder: t.TempDir(), PID: "P", SN: "1", URLs: []string{silent.URL}, CA: string(ca)})
+	a, err := Open(Config{Folder: t.TempDir(), PID: "P", Root: anyVendor, SN: "1", URLs: []string{silent.URL}, CA: string(ca)})
 	must(t, err)
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()

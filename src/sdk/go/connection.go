@@ -78,7 +78,18 @@ func readConnection(source, text string) (lookup, error) {
 	return lookup{own: parsed}, nil
 }
 
+// anyVendor is the Config.Root of a product that trusts the vendor of the first server that it contacts.
+const anyVendor = "any"
+
+// roots are empty for any vendor.
 func (c *Config) roots() (anchors, error) {
+	if c.Root == anyVendor {
+		return anchors{}, nil
+	}
+	if c.Root == "" {
+		const advice = `build the text of your vendor-root.pem into the product as Config.Root, or set it to "any" to accept the licenses of every vendor`
+		return nil, fail(CodeInvalid, "the vendor root is missing: %s", advice)
+	}
 	roots, err := parseAnchors(c.Root)
 	if err != nil {
 		return nil, fail(CodeInvalid, "cannot read Config.Root: %w; use the root certificate of the vendor", err)

@@ -14,7 +14,7 @@ func connectionTo(hosts string) string {
 func TestATruncatedConnectionIsRefusedWithoutShowingTheToken(t *testing.T) {
 	whole := connectionTo("a.example,[fd00::1]:9443")
 	for end := 1; end <= len(whole); end++ {
-		_, err := Open(Config{Ephemeral: true, PID: "P", Connection: whole[:end]})
+		_, err := Open(Config{Ephemeral: true, PID: "P", Root: anyVendor, Connection: whole[:end]})
 		if (err == nil) != (end == len(whole)) || err != nil && strings.Contains(err.Error(), "cret") {
 			t.Errorf("%s: %v", whole[:end], err)
 		}
@@ -28,7 +28,7 @@ func TestTheVariableDoesNotMoveARegisteredProduct(t *testing.T) {
 		{connectionTo("a.example"), "", "https://a.example/SmartTransport"},
 		{"", connectionTo("b.example"), ""},
 	} {
-		config := Config{Folder: t.TempDir(), PID: "P", Log: log.New(io.Discard, "", 0)}
+		config := Config{Folder: t.TempDir(), PID: "P", Root: anyVendor, Log: log.New(io.Discard, "", 0)}
 		t.Setenv(ConnectionVariable, c.atRegistration)
 		first, err := Open(config)
 		must(t, err)
@@ -55,12 +55,12 @@ func TestASubnetIsReachedWithoutTheProxy(t *testing.T) {
 
 func TestARegisteredProductRemembersItsURLs(t *testing.T) {
 	t.Setenv(ConnectionVariable, "")
-	config := Config{Folder: t.TempDir(), PID: "P", URLs: []string{"https://a.example/path"}, CA: "sha256:" + strings.Repeat("ab", 32)}
+	config := Config{Folder: t.TempDir(), PID: "P", Root: anyVendor, URLs: []string{"https://a.example/path"}, CA: "sha256:" + strings.Repeat("ab", 32)}
 	first, err := Open(config)
 	must(t, err)
 	first.state.Instance = "1"
 	must(t, first.Close())
-	later := openForTest(t, Config{Folder: config.Folder, PID: "P"}).config
+	later := openForTest(t, Config{Folder: config.Folder, PID: "P", Root: anyVendor}).config
 	if strings.Join(later.URLs, ",") != config.URLs[0] || later.CA != config.CA {
 		t.Errorf("got %v and %q", later.URLs, later.CA)
 	}

@@ -53,7 +53,7 @@ func TestTheMachineHasAnIDOrHidesItsName(t *testing.T) {
 
 // A renewal can wait half a minute for a silent server, but a user who returns a license must not.
 func TestATimeLimitHoldsBehindARunningCall(t *testing.T) {
-	a := openForTest(t, Config{Ephemeral: true, PID: "P"})
+	a := openForTest(t, Config{Ephemeral: true, PID: "P", Root: anyVendor})
 	a.calling <- struct{}{}
 	defer func() { <-a.calling }()
 	a.outage = &outage{since: time.Now().Add(-time.Minute)}

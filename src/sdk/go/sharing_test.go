@@ -18,7 +18,7 @@ func openForTest(t *testing.T, config Config) *Agent {
 
 func TestConcurrentAgentsLoseNoRecord(t *testing.T) {
 	const records = 20
-	config := Config{Folder: t.TempDir(), PID: "P"}
+	config := Config{Folder: t.TempDir(), PID: "P", Root: anyVendor}
 	agents := []*Agent{openForTest(t, config), openForTest(t, config), openForTest(t, config)}
 	results := make(chan error, records)
 	for i := 0; i < records; i++ {
@@ -35,7 +35,7 @@ func TestConcurrentAgentsLoseNoRecord(t *testing.T) {
 }
 
 func TestAnOlderAgentAndANewOneNeverBothWrite(t *testing.T) {
-	config := Config{Folder: t.TempDir(), PID: "P"}
+	config := Config{Folder: t.TempDir(), PID: "P", Root: anyVendor}
 	older, err := lockFile(filepath.Join(config.Folder, "lock"), exclusiveLock)
 	must(t, err)
 	a := openForTest(t, config)
@@ -50,7 +50,7 @@ func TestAnOlderAgentAndANewOneNeverBothWrite(t *testing.T) {
 }
 
 func TestAnUnsavedStateKeepsTheTurn(t *testing.T) {
-	config := Config{Folder: t.TempDir(), PID: "P"}
+	config := Config{Folder: t.TempDir(), PID: "P", Root: anyVendor}
 	first := openForTest(t, config)
 	other := openForTest(t, config)
 	must(t, os.MkdirAll(first.statePath()+".new/obstacle", 0o700))
@@ -66,7 +66,7 @@ func TestAnUnsavedStateKeepsTheTurn(t *testing.T) {
 }
 
 func TestALargerDeniedClaimDoesNotKeepAFreeSeatAway(t *testing.T) {
-	a := openForTest(t, Config{Ephemeral: true, PID: "P"})
+	a := openForTest(t, Config{Ephemeral: true, PID: "P", Root: anyVendor})
 	a.state.Instance = "1"
 	a.state.Wanted.Licenses = counts{"SEAT": 11}
 	a.state.Grant.Refused = []Refusal{{Tag: "SEAT", Code: "not-enough-licenses", Count: 11, Free: 10}}

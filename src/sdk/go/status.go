@@ -71,7 +71,7 @@ type Reason string
 const (
 	ReasonExpired           Reason = "Expired"             // The term and its grace are over, or the borrowed time.
 	ReasonLeaseEnded        Reason = "Lease Ended"         // The seat was not renewed in time.
-	ReasonNotProven         Reason = "Not Proven"          // Config.RequireProof is set, and the proof is missing or too old.
+	ReasonNotProven         Reason = "Not Proven"          // The vendor's proof is missing, or has expired under Config.RequireProof.
 	ReasonVersionNotAllowed Reason = "Version Not Allowed" // The license is not for this version or release date.
 )
 

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/user"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"syscall"
@@ -16,6 +17,30 @@ import (
 func openPrivate(path string, flag int) (*os.File, error) {
 	// NFS grants a shared lock only on a file that is open for reading.
 	return os.OpenFile(path, os.O_RDWR|os.O_CREATE|flag, 0o600)
+}
+
+var ownFile = regexp.MustCompile(`^(state\.json(\.new)?|lock|mutex|turn|leases|process-\d+(\.lock)?)$`)
+
+// makePrivate closes a directory of this user to others, unless it also serves another purpose, as /tmp or a home
+// directory does. A read-only disk must not stop the product, and the files are private anyway, so it never fails.
+func makePrivate(directory string) {
+	info, err := os.Stat(directory)
+	if err != nil || info.Mode()&0o077 == 0 || info.Mode()&os.ModeSticky != 0 {
+		return
+	}
+	if stat, ok := info.Sys().(*syscall.Stat_t); !ok || int(stat.Uid) != os.Geteuid() {
+		return
+	}
+	entries, err := os.ReadDir(directory)
+	if err != nil {
+		return
+	}
+	for _, entry := range entries {
+		if !ownFile.MatchString(entry.Name()) {
+			return
+		}
+	}
+	_ = os.Chmod(directory, info.Mode()&0o700)
 }
 
 func readFile(path string) ([]byte, error) { return os.ReadFile(path) }

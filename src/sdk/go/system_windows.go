@@ -245,3 +245,6 @@ func replaceFile(from, to string) error {
 		return nil
 	})
 }
+
+// makePrivate has nothing to do, because each file has its own access list.
+func makePrivate(string) {}

@@ -42,7 +42,7 @@ func expectCAs(t *testing.T, a *Agent, setting string) {
 func TestProcessesWithTheSameSettingShareTheLearnedCA(t *testing.T) {
 	folder := t.TempDir()
 	open := func(ca string) *Agent {
-		return openForTest(t, Config{Folder: folder, PID: "P", URLs: []string{"https://a.example"}, CA: ca})
+		return openForTest(t, Config{Folder: folder, PID: "P", Root: anyVendor, URLs: []string{"https://a.example"}, CA: ca})
 	}
 	first := open(pinsOf("af"))
 	same := open(strings.ToUpper(pinsOf("fa")))
@@ -53,7 +53,7 @@ func TestProcessesWithTheSameSettingShareTheLearnedCA(t *testing.T) {
 }
 
 func TestAJobLearnsTheCAAndTrustsItsSettingAgainToRegister(t *testing.T) {
-	job := openForTest(t, Config{Ephemeral: true, PID: "P", URLs: []string{"https://a.example"}, CA: pinsOf("a")})
+	job := openForTest(t, Config{Ephemeral: true, PID: "P", Root: anyVendor, URLs: []string{"https://a.example"}, CA: pinsOf("a")})
 	teach(t, job, "b", "a")
 	expectCAs(t, job, pinsOf("b"))
 	must(t, job.prepareRegistration(context.Background(), "token"))
@@ -66,7 +66,7 @@ func TestCertificatesInPEMStay(t *testing.T) {
 	}
 	readVector(t, "verification.json", &vector)
 	pem := "-----BEGIN CERTIFICATE-----\n" + vector.Root + "\n-----END CERTIFICATE-----\n"
-	a := openForTest(t, Config{Folder: t.TempDir(), PID: "P", URLs: []string{"https://a.example"}, CA: pem})
+	a := openForTest(t, Config{Folder: t.TempDir(), PID: "P", Root: anyVendor, URLs: []string{"https://a.example"}, CA: pem})
 	teach(t, a, "b", "a")
 	expectCAs(t, a, pem)
 }

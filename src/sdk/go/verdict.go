@@ -43,8 +43,11 @@ func (a *Agent) judgeBy(p *proof, l granted, agentTime int64) verdict {
 		count: l.Count, attributes: l.Attributes,
 		paidUntil: orForever(l.PaidUntil), validUntil: orForever(l.ValidUntil), enforceFrom: forever, graceEnds: forever,
 	}
+	needsProof := len(a.root) > 0
+	// An expired proof still sets the limits, or a changed server could lift them by sending an old one.
+	outlivesExpiry := needsProof && !a.config.RequireProof
 	switch {
-	case p != nil && now < p.Expires:
+	case p != nil && (now < p.Expires || outlivesExpiry):
 		v.limit(p, now, a.enforces)
 		if v.enforceFrom <= now {
 			v.enforceFrom = least(v.enforceFrom, agentTime) // The product compares it with Status.Now.
@@ -52,7 +55,7 @@ func (a *Agent) judgeBy(p *proof, l granted, agentTime int64) verdict {
 		if !p.Policy.allows(a.release()) {
 			v.stopped = ReasonVersionNotAllowed
 		}
-	case a.config.RequireProof:
+	case needsProof:
 		v.stopped = ReasonNotProven
 	}
 	// Overage is not paid for either, but ends with a term that still runs.

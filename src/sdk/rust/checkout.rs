@@ -85,6 +85,7 @@ impl Checkout {
         licenses: Vec<LicenseCount>,
         wait: Duration,
     ) -> Result<Self, AgentError> {
+        setup.check()?;
         let borrow_days = borrowing::days_from_environment()?;
         let folder = folder.filter(|folder| !folder.as_os_str().is_empty());
         choose_connection(&mut setup, folder)?;

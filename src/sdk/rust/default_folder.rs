@@ -17,7 +17,7 @@ pub(super) fn default_folder(setup: &Setup) -> Result<PathBuf, AgentError> {
     let host = if cfg!(target_os = "macos") { None } else { system::host_name() };
     let host = host.map(|host| format!("@{}", file_name(&host.to_ascii_lowercase()))).unwrap_or_default();
     let folder = |suffix: &str| home.join("licraft").join(format!("{}{suffix}{host}", file_name(&product.pid)));
-    let Some(mark) = setup.settings.root.as_ref().map(root_mark) else { return Ok(folder("")) };
+    let Some(mark) = setup.settings.root.as_ref().and_then(root_mark) else { return Ok(folder("")) };
     // Another vendor may have chosen the same product ID.
     let marked = folder(&format!("-{mark}"));
     let is_taken = vendor_mark(None, Some(&folder("")))?.is_some_and(|other| other != mark);

@@ -18,9 +18,9 @@ pub struct Connections {
 
 /// The mark of the given root, or else of the root that is pinned in the state directory.
 pub fn vendor_mark(root: Option<&RootPin>, folder: Option<&Path>) -> Result<Option<String>, AgentError> {
-    match (root, folder) {
-        (None, Some(folder)) => Ok(pinned_root(folder)?.as_ref().map(root_mark)),
-        _ => Ok(root.map(root_mark)),
+    match (root.and_then(root_mark), folder) {
+        (None, Some(folder)) => Ok(pinned_root(folder)?.as_ref().and_then(root_mark)),
+        (given, _) => Ok(given),
     }
 }
 

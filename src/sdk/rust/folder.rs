@@ -13,6 +13,7 @@ use std::io::{self, ErrorKind, Write};
 use std::path::{Path, PathBuf};
 
 pub(super) const STATE: &str = "agent.json";
+const NEW_STATE: &str = "agent.new";
 pub(super) const LEASES: &str = "leases";
 /// Format 1 had these members in files of their own.
 const OLD_KEYS: [(&str, &str); 2] = [("key", "key.pk8"), ("next_key", "key-next.pk8")];
@@ -52,11 +53,24 @@ pub(super) fn write_new(path: &Path, bytes: &[u8]) -> io::Result<()> {
     file.sync_all()
 }
 
+/// Whether an agent has written the file with this name.
+#[cfg(unix)]
+fn is_own_file(name: &str) -> bool {
+    let slot = name.strip_prefix("process-").map(|rest| rest.trim_end_matches(".lock"));
+    [STATE, NEW_STATE, LEASES, "lock", "mutex", "turn"].contains(&name)
+        || OLD_KEYS.iter().any(|(_, file)| *file == name)
+        || slot.is_some_and(|slot| slot.parse::<usize>().is_ok())
+}
+
 impl Folder {
     pub(super) fn open(path: &Path) -> Result<Self, String> {
         // The product may change its working folder.
         let absolute = fs::create_dir_all(path).and_then(|()| std::path::absolute(path));
-        Ok(Self { path: absolute.map_err(|error| failed("creating", path, &error))? })
+        let path = absolute.map_err(|error| failed("creating", path, &error))?;
+        // A read-only disk must not stop the product, and the files are private anyway.
+        #[cfg(unix)]
+        let _ = system::make_private(&path, is_own_file);
+        Ok(Self { path })
     }
 
     /// `None`: another agent has it. A process that cannot write gets an error, so it never keeps out one that can.
@@ -157,7 +171,7 @@ impl Folder {
 
     /// Replaces the state safely: it writes a new file, syncs it to disk, and then renames it.
     pub(super) fn save(&self, state: &[u8]) -> Result<(), String> {
-        let (new, path) = (self.path.join("agent.new"), self.path.join(STATE));
+        let (new, path) = (self.path.join(NEW_STATE), self.path.join(STATE));
         let replace = || {
             optional(system::remove(&new))?;
             write_new(&new, state)?;

@@ -53,6 +53,7 @@ use parking_lot::Mutex;
 pub use seat_files::SEATS_VARIABLE;
 use seat_files::SeatFiles;
 use sharing::Sharing;
+use std::io::ErrorKind;
 use std::path::Path;
 use std::sync::LazyLock;
 use std::time::{Duration, Instant, UNIX_EPOCH};
@@ -138,6 +139,7 @@ impl Client {
     /// # Errors
     /// As [`Client::open`].
     pub fn open_at(folder: &Path, mut setup: Setup, clock: Clock) -> Result<Self, AgentError> {
+        setup.check()?;
         let has_default = folder.as_os_str().is_empty() && !setup.ephemeral;
         let folder = &if has_default { default_folder::default_folder(&setup)? } else { folder.into() };
         let connections = Connections::for_product(&setup, Some(folder))?;
@@ -186,10 +188,10 @@ impl Client {
         Self::open_with(Path::new(""), setup)
     }
 
-    /// Whether `folder` has the state of a product.
+    /// Whether `folder` has the state of a product. It also counts if it is closed to this user.
     #[must_use]
     pub fn exists(folder: &Path) -> bool {
-        folder.join(folder::STATE).exists()
+        folder.join(folder::STATE).try_exists().unwrap_or_else(|error| error.kind() == ErrorKind::PermissionDenied)
     }
 
     /// # Errors

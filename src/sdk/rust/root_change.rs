@@ -19,16 +19,13 @@ pub struct RootChange {
 }
 
 impl RootChange {
-    /// `None` if this root is pinned already.
+    /// `None` if this root is pinned already, or stands for any vendor.
     pub fn find(directory: &Path, root: &RootPin) -> Result<Option<Self>, AgentError> {
         Self::read(Folder { path: directory.into() }, root).map_err(AgentError::State)
     }
 
     fn read(folder: Folder, root: &RootPin) -> Result<Option<Self>, String> {
-        let root = RootPin::Fingerprint(match root {
-            RootPin::Certificate(der) => crypto::sha256(der),
-            RootPin::Fingerprint(fingerprint) => *fingerprint,
-        });
+        let Some(root) = root.fingerprint().map(RootPin::Fingerprint) else { return Ok(None) };
         if !crate::Client::exists(&folder.path) {
             return Ok(Some(Self { ends_registration: false, folder, root, before: None }));
         }

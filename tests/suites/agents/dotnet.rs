@@ -93,7 +93,7 @@ fn conforms_under_wine() {
 
     // Windows has no `licraft agent run` to hand seats down, and another machine ID.
     let suite = format!(
-        "'{}' agent conformance --skip inherit,checkout.wrapped,environment.seats,desktop.machine-id",
+        "'{}' agent conformance --skip inherit,checkout.wrapped,environment.seats,desktop.machine-id,disk.private",
         program()
     );
     let report = sh(&format!("tests/suites/agents/with-wine {suite} -- {dotnet}/Driver/release/Driver.dll"));

@@ -53,13 +53,13 @@ tasks = [1, 2]
 has_work, solve_next = tasks.__len__, tasks.pop
 exec((work / "guide.py").read_text())
 assert not tasks and len(list(work.glob(".local/state/licraft/SOLVER@*/agent.json"))) == 1
-with licraft.Agent("~/.direct", pid="GUIDE", software_version="1"):
+with licraft.Agent("~/.direct", root=VENDOR_ROOT, pid="GUIDE", software_version="1"):
     assert (work / ".direct").is_dir()
 
 create = [sys.argv[1], "--socket", socket, "token", "create", "--account", "TEST", "--ephemeral", "-o", "json"]
 solved = threading.Event()
 os.environ["LICRAFT_CONNECTION"] = json.loads(subprocess.check_output(create))["connection"]
-names = {"licraft": licraft, "solve": solved.set}
+names = {"licraft": licraft, "solve": solved.set, "VENDOR_ROOT": VENDOR_ROOT}
 exec(Path("docs/jobs.md").read_text().split("```python")[1].split("```")[0], names)
 assert solved.is_set()
 
@@ -98,7 +98,8 @@ threading.Thread(target=interrupt_the_caller, args=[hung], daemon=True).start()
 url = f"https://127.0.0.1:{hung.getsockname()[1]}"
 started = time.monotonic()
 try:
-    with licraft.Agent(work / "hung", url=url, ca=os.environ["CA"], pid="P", software_version="1", timeout=60) as agent:
+    settings = {"url": url, "ca": os.environ["CA"], "root": VENDOR_ROOT, "timeout": 60}
+    with licraft.Agent(work / "hung", pid="P", software_version="1", **settings) as agent:
         agent.register("token")
 except KeyboardInterrupt:
     assert time.monotonic() - started < 30

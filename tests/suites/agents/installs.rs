@@ -9,7 +9,8 @@ fn licensed(ways: &[(&str, usize)]) {
     testkit::need_root();
     let mut site = Site::new(testkit::program().as_ref());
     site.play(FIRST_DAY);
-    let server = site.fill("URL=$token.url CA=$token.ca TOKEN=$token.token");
+    let server =
+        site.fill("URL=$token.url CA=$token.ca TOKEN=$token.token") + " VENDOR_ROOT=" + &super::pins::root(&site);
     let state = site.path("products");
     for (way, products) in ways {
         let said = sh(&format!("{server} STATE='{}' tests/suites/agents/install {way}", state.display()));
@@ -67,7 +68,7 @@ fn a_frozen_python_product_has_the_library() {
     let said = sh(&format!(
         "example=$PWD/src/sdk/python/examples/checkout.py; python3 -m zipfile -e target/sdk/*.whl '{0}/site'; cd '{0}'
         PYTHONPATH=site PYINSTALLER_CONFIG_DIR=. '{1}/bin/pyinstaller' --log-level WARN \"$example\"
-        rm -r site; env -u LICRAFT_CONNECTION dist/checkout/checkout state 2>&1 || true",
+        rm -r site; env -u LICRAFT_CONNECTION VENDOR_ROOT=any dist/checkout/checkout state 2>&1 || true",
         work.path().display(),
         tool.display()
     ));

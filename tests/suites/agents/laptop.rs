@@ -39,7 +39,7 @@ impl Laptop {
         let start = |(name, driver): (&str, &str)| {
             let mut command = self.cluster.host(CLIENT).command("env");
             command.args(driver.split(' ')).arg(format!("pid={name}"));
-            command.args(["software_version=1", "timeout_ms=30000", "server_wait_ms=10000"]);
+            command.args(["root=any", "software_version=1", "timeout_ms=30000", "server_wait_ms=10000"]);
             command.arg(format!("clock={}", path(&self.cluster.folder("clock"))));
             command.arg(format!("folder={}", path(&self.cluster.folder(&format!("{name}-unused")))));
             command.env("LICRAFT_CONNECTION", &self.connection).env("XDG_STATE_HOME", self.cluster.folder("home"));

@@ -89,7 +89,7 @@ fn conforms(driver: &str) {
 /// The rules that use each setting and each function of a binding.
 const BINDING_RULES: &str = "addresses.learned,addresses.standby,basics,calls,checkout,errors,files,jobs,proxy,queue,\
     borrow.date,clock.hours,copies.link,environment.addresses,\
-    disk.read-only,inherit.use,processes,proofs.required,reports.keep,seats.key,seats.reboot,terms.valid-until,\
+    disk.read-only,inherit.use,processes,proofs.required,proofs.root,reports.keep,seats.key,seats.reboot,terms.valid-until,\
     terms.version,environment.foreign,environment.proxy,identity.private,idle.job,outage.server-wait,outage.status,\
     return.denied,return.lease,desktop.directory,desktop.unconnected";
 
@@ -244,6 +244,7 @@ fn the_example_in_c_reports_a_wrong_setting_and_claims_no_license() {
     let directory = tempfile::tempdir().unwrap();
     let fingerprint = format!("sha256:{}", "0".repeat(64));
     let mut product = Command::new(PRODUCT_C);
+    product.env("VENDOR_ROOT", "any");
     let output = product.arg(directory.path()).args(["ftp://127.0.0.1", &fingerprint, "token"]).output().unwrap();
     assert_eq!((output.status.code(), output.stdout.as_slice()), (Some(1), &b""[..]), "{output:?}");
     assert!(String::from_utf8_lossy(&output.stderr).contains("ftp://127.0.0.1"), "{output:?}");
@@ -286,7 +287,7 @@ fn the_guide_works_word_for_word_with_what_the_demo_prints() {
         let clock = folder.path().join(format!("loop{sn}.clock"));
         std::fs::write(&clock, "0 0 0").unwrap();
         let line = format!(
-            "{}\nexec {driver} folder=$WORK/loop{sn} clock=$WORK/loop{sn}.clock url=$URL ca=$CA pid=LOOP sn={sn} product_type=P software_version=1",
+            "{}\nexec {driver} folder=$WORK/loop{sn} clock=$WORK/loop{sn}.clock url=$URL ca=$CA root=$VENDOR_ROOT pid=LOOP sn={sn} product_type=P software_version=1",
             lines[0]
         );
         let mut driver = Driver::start(Command::new("bash").args(["-c", &line]));
@@ -329,7 +330,7 @@ fn all_agents_go_on_through_twenty_kills_of_the_active_node() {
         let [url, ca, token] = ["url", "ca", "token"].map(|name| text(&made, name));
         std::fs::write(format!("{folder}{sn}.clock"), "0 0 0").unwrap();
         let line = format!(
-            "{driver} folder={folder}{sn} clock={folder}{sn}.clock url={url} ca={ca} pid=P sn={sn} product_type=P software_version=1 timeout_ms=60000"
+            "{driver} folder={folder}{sn} clock={folder}{sn}.clock url={url} ca={ca} root=any pid=P sn={sn} product_type=P software_version=1 timeout_ms=60000"
         );
         let child = Driver::start(cluster.host(CLIENT).command("env").args(line.split(' ')));
         let count = Arc::<AtomicU64>::default();

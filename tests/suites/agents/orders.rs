@@ -55,9 +55,10 @@ struct World<'a> {
 }
 
 fn open(disk: Option<&[u8]>, now: Now) -> Core {
-    let (settings, product) =
-        Settings::parse("url=https://server pid=P sn=1 product_type=P software_version=1 timeout_ms=300".split(' '))
-            .unwrap();
+    let (settings, product) = Settings::parse(
+        "url=https://server root=any pid=P sn=1 product_type=P software_version=1 timeout_ms=300".split(' '),
+    )
+    .unwrap();
     Core::open(disk, settings, product, now).unwrap()
 }
 

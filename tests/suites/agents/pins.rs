@@ -117,8 +117,19 @@ fn the_agent_for_dotnet_only_grows() {
     assert_grows(&released, &grown);
 }
 
+/// The fingerprint of the site's vendor root.
+pub(super) fn root(site: &Site) -> String {
+    let pem = std::fs::read(site.path("central/vendor-root.pem")).unwrap();
+    hex::encode(pki::sha256(&pki::ca::certificates_from_pem(&pem).unwrap()[0]))
+}
+
 /// Starts a driver on its folder, at the time of the site. With another `boot`, its machine has restarted.
 pub(super) fn driver(site: &Site, name: &str, program: &str, boot: u8) -> Driver {
+    driver_with_root(site, name, &format!("{program} root={}", root(site)), boot)
+}
+
+/// The same for a `program` that has the setting `root` already.
+fn driver_with_root(site: &Site, name: &str, program: &str, boot: u8) -> Driver {
     let (folder, clock) = (site.path(name), site.path(&format!("run/{name}.clock")));
     std::fs::create_dir_all(&folder).unwrap();
     std::fs::write(&clock, format!("{} 0 {boot}", site.shift() * 1_000)).unwrap();
@@ -160,7 +171,9 @@ fn each_agent_goes_on_with_the_folder_of_a_release() {
     for release in RELEASES {
         let archive = release.pin(FOLDERS, |folder| make(release, folder));
         let mut site = Site::unpack(testkit::program().as_ref(), &archive);
-        let start = |(name, program)| (name, driver(&site, name, program, 1));
+        // The server of release 0.1 had no proofs to put into the folders.
+        let root = if release.name == "0.1" { "any".into() } else { root(&site) };
+        let start = |(name, program)| (name, driver_with_root(&site, name, &format!("{program} root={root}"), 1));
         let mut drivers = Vec::from_iter(agents_of(release).into_iter().map(start));
         let today = drivers.iter_mut().flat_map(|(name, driver)| shown(name, driver)).collect();
         release.holds(SHOWN, &today);

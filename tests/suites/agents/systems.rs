@@ -14,7 +14,7 @@ fn go_compiles_for_windows_and_macos() {
 
 /// The seven rules about a job's inherited seats. Windows has no `licraft agent run` to hand seats down, so its agents
 /// ignore `LICRAFT_SEATS`, and `behaviour.py` checks that. The eighth rule knows only Linux's machine ID.
-const ONLY_LINUX: &str = "inherit,checkout.wrapped,environment.seats,desktop.machine-id";
+const ONLY_LINUX: &str = "inherit,checkout.wrapped,environment.seats,desktop.machine-id,disk.private";
 
 /// Builds an SDK for Windows.
 fn built(sdk: &str) -> TempDir {

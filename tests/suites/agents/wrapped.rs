@@ -30,8 +30,6 @@ fn each_agent_uses_the_seats_of_its_job_even_if_no_other_is_free() {
     let token = site.json("token create --ephemeral --account TEST");
     let run = format!("{} agent run --wait 60", program());
     let connection = format!("--connection {} --license", token["connection"].as_str().unwrap());
-    let pem = std::fs::read(site.path("central/vendor-root.pem")).unwrap();
-    let root = hex::encode(pki::sha256(&pki::ca::certificates_from_pem(&pem).unwrap()[0]));
     for (name, agent) in AGENTS {
         // The pool has 20. The second wrapper adds one seat, and the third none.
         let wrappers = [19, 20, 20].map(|count| format!("{run} --license SEAT={count} --")).join(" ").replacen(
@@ -39,7 +37,7 @@ fn each_agent_uses_the_seats_of_its_job_even_if_no_other_is_free() {
             &connection,
             1,
         );
-        let mut product = driver(&site, name, &format!("{wrappers} {agent} require_proof=true root={root}"), 0);
+        let mut product = driver(&site, name, &format!("{wrappers} {agent} require_proof=true"), 0);
         all_ok(&mut product, &site.fill("register $token.token, wait 60000 SEAT=20"));
         assert_eq!(product.ask("count SEAT"), "ok 20", "{name}");
         drop(product.0.0.stdin.take());

@@ -394,7 +394,8 @@ fn an_idle_seat_goes_to_a_waiter(site: &Site<'_>) {
     let token = site.json("token create --ephemeral");
     let connection = token["connection"].as_str().unwrap();
     let [active, idle] = [(); 2].map(|()| {
-        let mut setup = Setup::new(Settings::default(), Some(Product::new("EDITOR", "1.0")));
+        let settings = Settings { root: Some(client::RootPin::Any), ..Settings::default() };
+        let mut setup = Setup::new(settings, Some(Product::new("EDITOR", "1.0")));
         setup.connection = Some(connection.parse().unwrap());
         Checkout::new(None, setup, vec!["EDITOR=1".parse().unwrap()], Duration::from_secs(60)).unwrap()
     });

@@ -25,12 +25,12 @@ pub fn product(sn: &str) -> Product {
 }
 
 pub fn settings(site: &Site, nodes: &[&Node]) -> Settings {
-    Settings {
-        urls: nodes.iter().map(|n| n.url().into()).collect(),
-        tls_ca_pem: Some(site.ca_pem()),
-        root: Some(RootPin::Certificate(site.root_der.clone())),
-        ..Settings::default()
-    }
+    Settings { urls: nodes.iter().map(|n| n.url().into()).collect(), tls_ca_pem: Some(site.ca_pem()), ..any_vendor() }
+}
+
+/// The server of these tests has no proofs.
+pub fn any_vendor() -> Settings {
+    Settings { root: Some(RootPin::Any), ..Settings::default() }
 }
 
 pub fn open(dir: &Path, settings: Settings) -> Agent {
@@ -38,7 +38,7 @@ pub fn open(dir: &Path, settings: Settings) -> Agent {
 }
 
 pub fn reopen(dir: &Path) -> Agent {
-    Agent::open(dir, Settings { keeps_seats: true, ..Settings::default() }, None)
+    Agent::open(dir, Settings { keeps_seats: true, ..any_vendor() }, None)
         .unwrap()
         .with_patience(Duration::from_secs(5))
 }
@@ -159,7 +159,7 @@ async fn an_outage_costs_no_licenses_and_the_open_request_is_completed_afterward
     // The product restarts, and the server is at another address. The open request is completed first.
     drop(agent);
     let node = site.serve().await;
-    let moved = Settings { urls: vec![node.url().into()], ..Settings::default() };
+    let moved = Settings { urls: vec![node.url().into()], ..any_vendor() };
     let mut agent = Agent::open(dir.path(), moved, None).unwrap().with_patience(Duration::from_secs(5));
     agent.request(want(&[(BASE, 2)])).await.unwrap();
     assert_eq!((site.in_use(BASE), agent.status().pending), (2, None));
@@ -188,7 +188,7 @@ async fn an_update_after_a_lost_answer_reaches_the_server() {
     let (dir, agent) = registered(&site, &[&node]).await;
     site.ledger.fail_next([Fault::UnknownAfter]);
     agent.with_patience(Duration::ZERO).request(want(&[(BASE, 1)])).await.unwrap_err();
-    let mut updated = Setup::default();
+    let mut updated = Setup::new(any_vendor(), None);
     updated.software_version = Some("4.0".into());
     Agent::open_with(dir.path(), updated).unwrap().renew().await.unwrap();
     assert_eq!(&*site.ledger.state().instances(None).next().unwrap().software_version, "4.0");
@@ -378,12 +378,12 @@ async fn only_the_pinned_root_is_trusted() {
     assert_eq!(agent.status().root_fingerprint, Some(text));
     forget();
     let dir = tempfile::tempdir().unwrap();
-    let mut agent = open(dir.path(), Settings { root: None, ..settings(&site, &[&node]) });
+    let mut agent = open(dir.path(), settings(&site, &[&node]));
     agent.register(TOKEN).await.unwrap();
     drop(agent);
     let impostor = Site::new();
     let its_node = impostor.serve().await;
-    let moved = Settings { root: None, ..settings(&impostor, &[&its_node]) };
+    let moved = settings(&impostor, &[&its_node]);
     let mut agent = open(dir.path(), moved).with_patience(Duration::from_millis(100));
     agent.register(TOKEN).await.unwrap_err();
     assert!(agent.status().registration.starts_with("Registered"));
@@ -497,12 +497,12 @@ fn a_folder_of_format_1_keeps_its_key() {
     let folder = tempfile::tempdir().unwrap();
     let file = |name| folder.path().join(name);
     let read = || serde_json::from_slice::<serde_json::Value>(&std::fs::read(file("agent.json")).unwrap()).unwrap();
-    Client::open(folder.path(), Settings::default(), None).unwrap();
+    Client::open(folder.path(), any_vendor(), None).unwrap();
     let mut state = read();
     let key = state["key"].take();
     state["format"] = 1.into();
     std::fs::write(file("agent.json"), state.to_string()).unwrap();
     std::fs::write(file("key.pk8"), STANDARD.decode(key.as_str().unwrap()).unwrap()).unwrap();
-    Client::open(folder.path(), Settings::default(), None).unwrap();
+    Client::open(folder.path(), any_vendor(), None).unwrap();
     assert_eq!((&read()["key"], file("key.pk8").exists()), (&key, false));
 }

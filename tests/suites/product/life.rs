@@ -1,6 +1,6 @@
 //! The whole life of a product. Product and server share a test clock, so no test waits.
 
-use super::agent::{open, product, registered, reopen, settings, want};
+use super::agent::{any_vendor, open, product, registered, reopen, settings, want};
 use super::proxy::{agent as command, stderr};
 use super::server::{BASE, Fault, LIFECYCLE, Node, Site, TOKEN};
 use client::{Agent, AgentError, DeviceMember, Product, Settings, Status};
@@ -344,7 +344,7 @@ async fn the_server_forgets_the_host_names_of_a_product_that_opts_out() {
     assert!(record().contains("router-1") && record().contains("router-2"));
     drop(agent);
 
-    let mut agent = Agent::open(dir.path(), Settings { private: Some(true), ..Settings::default() }, None).unwrap();
+    let mut agent = Agent::open(dir.path(), Settings { private: Some(true), ..any_vendor() }, None).unwrap();
     agent.request(want(&[(BASE, 2)])).await.unwrap();
     assert!(!record().contains("router-"), "{}", record());
     assert_eq!(site.in_use(BASE), 2);
@@ -374,7 +374,7 @@ async fn a_private_product_shares_neither_host_name_nor_address() {
     }
     // The names are sent only after this setting is changed back.
     drop(agent);
-    let mut agent = open(dir.path(), Settings { private: Some(false), ..Settings::default() });
+    let mut agent = open(dir.path(), Settings { private: Some(false), ..any_vendor() });
     agent.register(TOKEN).await.unwrap();
     drop(agent);
     let mut agent = reopen(dir.path());

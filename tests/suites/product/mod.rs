@@ -17,5 +17,6 @@ mod outages;
 mod protocol;
 mod proxy;
 mod revoked;
+mod safe_defaults;
 mod seats;
 mod vectors;

@@ -1,11 +1,11 @@
 //! Products without a network, and the messages for borrowing, reports and the time.
 
-use super::agent::{product, want};
+use super::agent::{any_vendor, product, want};
 use super::client::{Client, authorize, now, register};
 use super::server::{BASE, Site, TOKEN, TestClock};
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD as B64};
-use client::{Agent, AgentError, Settings};
+use client::{Agent, AgentError};
 use license::{Command, InstanceId, Millis};
 use pki::ca::certificate_key;
 use pki::jws::{Algorithm, SigningKey};
@@ -33,9 +33,8 @@ async fn a_product_with_a_wrong_clock_never_uses_by_files_what_the_server_counts
     clock.back(3_650 * Millis::DAY);
     let read = clock.product();
     let clocks = Box::new(move || client::Now { uptime: read().wall, ..read() });
-    let mut agent = Agent::from(
-        client::Client::open_with_clock(dir.path(), Settings::default(), Some(product("SN1")), clocks).unwrap(),
-    );
+    let mut agent =
+        Agent::from(client::Client::open_with_clock(dir.path(), any_vendor(), Some(product("SN1")), clocks).unwrap());
     let answer = async |file: &[u8]| site.files().answer(file).await.unwrap().document.into_bytes();
     let wait = |days| {
         [&clock, &site.clock].iter().for_each(|clock| clock.forward(days * Millis::DAY));
@@ -124,7 +123,7 @@ async fn a_client_without_ed25519_asks_for_the_time_reports_and_borrows() {
 async fn the_response_for_a_qr_code_lacks_only_the_proofs_wherever_they_stand() {
     let site = Site::new();
     let dir = tempfile::tempdir().unwrap();
-    let mut agent = Agent::open(dir.path(), Settings::default(), Some(product("SN1"))).unwrap();
+    let mut agent = Agent::open(dir.path(), any_vendor(), Some(product("SN1"))).unwrap();
     let registration = written(&mut agent, async |agent| agent.register(TOKEN).await).await;
     let mut file = site.files().answer(&registration).await.unwrap();
     let proofs = json!({"chain": ["A".repeat(QR)], "licenses": {}});

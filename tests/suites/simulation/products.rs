@@ -217,7 +217,7 @@ pub fn open(world: &World, settings: &[&str]) -> Result<Core> {
 
 fn open_at(host: &str, settings: &[&str]) -> Result<Core> {
     let own = [format!("url={}", url_of(host)), format!("root={}", std::fs::read_to_string(VENDOR_ROOT)?)];
-    let common = ["pid=SIM", "product_type=Solver", "software_version=1", "timeout_ms=5000"];
+    let common = ["root=any", "pid=SIM", "product_type=Solver", "software_version=1", "timeout_ms=5000"];
     let all = own.iter().map(String::as_str).chain(common).chain(settings.iter().copied());
     Ok(Core::open_with(None, Setup::parse(all)?, now())?)
 }

@@ -33,7 +33,7 @@ pub(super) struct Connection {
     pub ca: Option<String>,
     #[command(flatten)]
     pub root: RootArgs,
-    /// Accept a license only with the vendor's proof. This option is not saved: pass it on every call, together with
+    /// Accept a license only until the vendor's proof expires. This option is not saved: pass it on every call, together with
     /// the vendor root.
     #[arg(long, requires = "RootArgs", help_heading = "Advanced")]
     pub require_proof: bool,
@@ -86,10 +86,10 @@ pub(super) struct Connection {
 /// pinned (trust on first use).
 #[derive(clap::Args, Debug)]
 pub(super) struct RootArgs {
-    /// PEM file of the vendor root, to verify responses.
+    /// PEM file of the vendor root, to verify responses. A license then needs this vendor's proof.
     #[arg(long, value_name = "FILE", conflicts_with = "root_fingerprint", help_heading = "Advanced")]
     pub root: Option<PathBuf>,
-    /// SHA-256 fingerprint of the vendor root, to verify responses.
+    /// SHA-256 fingerprint of the vendor root, to verify responses. A license then needs this vendor's proof.
     #[arg(long, value_name = "HEX", help_heading = "Advanced")]
     pub root_fingerprint: Option<String>,
 }
@@ -140,7 +140,7 @@ pub(super) fn setup(connection: &Connection, product: Option<Product>) -> Result
     let settings = Settings {
         urls: connection.url.iter().map(Url::to_string).collect(),
         tls_ca_pem: connection.ca.as_deref().map(authority).transpose()?,
-        root: root_pin(&connection.root)?,
+        root: Some(root_pin(&connection.root)?.unwrap_or(RootPin::Any)),
         proxy: connection.proxy.as_ref().map(Url::to_string),
         timeout_ms: Some(connection.timeout.saturating_mul(1_000)),
         private: connection.private,

@@ -42,7 +42,7 @@ pub(super) async fn register(mut args: RegisterArgs) -> Result<Agent, CliError> 
     }
     let product = args.identity.product(&mut args.connection, args.devices);
     let setup = setup(&args.connection, Some(product))?;
-    let root_vendor = setup.settings.root.as_ref().map(root_mark);
+    let root_vendor = setup.settings.root.as_ref().and_then(root_mark);
     let token = input::typed::token(&token);
     let token_fits_root = token_mark(&token).zip(root_vendor.as_deref()).map(|(token, root)| token == root);
     if token_fits_root == Some(false) {

@@ -108,7 +108,8 @@ impl Server {
     }
 
     pub async fn register(&mut self, past: &Past, product: agent::Product, token: &str) -> Result<Core> {
-        let settings = Settings { urls: vec![past.product_url.clone()], ..Settings::default() };
+        let settings =
+            Settings { urls: vec![past.product_url.clone()], root: Some(agent::RootPin::Any), ..Settings::default() };
         let mut core = Core::open(None, settings, Some(product), clocks(past.step()))?;
         self.call(past, &mut core, Call::Register { token: token.into(), new_key: false }).await?;
         Ok(core)

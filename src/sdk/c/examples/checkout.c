@@ -1,7 +1,8 @@
-// A product that holds a license: LICRAFT_CONNECTION=... checkout [FOLDER]
+// A product that holds a license: LICRAFT_CONNECTION=... VENDOR_ROOT=... checkout [FOLDER]
 #include <inttypes.h>
 #include <licraft.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #ifdef _WIN32
 #include <windows.h>
@@ -23,7 +24,10 @@ static const char *state_directory(int argc, char **argv) { return argc > 1 ? ar
 #endif
 
 int main(int argc, char **argv) {
-    const char *settings[] = {"pid=EXAMPLE-C", "software_version=1.0", "server_wait_ms=10000", NULL};
+    // A real product has its vendor root built in, so that no customer can replace it.
+    char root[4096];
+    snprintf(root, sizeof root, "root=%s", getenv("VENDOR_ROOT") ? getenv("VENDOR_ROOT") : "");
+    const char *settings[] = {root, "pid=EXAMPLE-C", "software_version=1.0", "server_wait_ms=10000", NULL};
     licraft_license wanted[] = {{"ESSENTIAL", 1}};
     licraft_agent *agent = licraft_checkout(state_directory(argc, argv), settings, wanted, 1, UINT64_MAX);
     if (!agent) {

@@ -97,7 +97,7 @@ static bool finish(licraft_agent *agent, licraft_result result) {
 
 int main(int argc, char **argv) {
     if (argc != 5) {
-        fputs("usage: own_transport FOLDER URL CA-FILE TOKEN\n", stderr);
+        fputs("usage: VENDOR_ROOT=... own_transport FOLDER URL CA-FILE TOKEN\n", stderr);
         return 2;
     }
     mkdir(argv[1], 0700);
@@ -111,7 +111,12 @@ int main(int argc, char **argv) {
     char url[1024];
     snprintf(url, sizeof url, "url=%s", argv[2]);
     ca_file = argv[3];
-    const char *settings[] = {url, "pid=EXAMPLE-CORE", "sn=1", "product_type=Example", "software_version=1.0", NULL};
+    // A real product has its vendor root built in, so that no customer can replace it.
+    char root[4096];
+    snprintf(root, sizeof root, "root=%s", getenv("VENDOR_ROOT") ? getenv("VENDOR_ROOT") : "");
+    const char *settings[] = {
+        root, url, "pid=EXAMPLE-CORE", "sn=1", "product_type=Example", "software_version=1.0", NULL,
+    };
     licraft_license wanted[] = {{"ESSENTIAL", 1}};
 
     licraft_agent *agent = licraft_open_core(file < 0 ? NULL : buffer, size, settings, clocks, NULL);

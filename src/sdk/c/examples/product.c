@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <licraft.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #ifdef _WIN32
 #include <windows.h>
@@ -28,13 +29,18 @@ int main(int argc, char **argv) {
     convert_arguments(argc, argv);
 #endif
     if (argc != 5) {
-        fputs("usage: product FOLDER URL CA TOKEN\n", stderr);
+        fputs("usage: VENDOR_ROOT=... product FOLDER URL CA TOKEN\n", stderr);
         return 2;
     }
     char url[1024], ca[1024];
     snprintf(url, sizeof url, "url=%s", argv[2]);
     snprintf(ca, sizeof ca, "ca=%s", argv[3]);
-    const char *settings[] = {url, ca, "pid=EXAMPLE-C", "sn=1", "product_type=Example", "software_version=1.0", NULL};
+    // A real product has its vendor root built in, so that no customer can replace it.
+    char root[4096];
+    snprintf(root, sizeof root, "root=%s", getenv("VENDOR_ROOT") ? getenv("VENDOR_ROOT") : "");
+    const char *settings[] = {
+        root, url, ca, "pid=EXAMPLE-C", "sn=1", "product_type=Example", "software_version=1.0", NULL,
+    };
     licraft_license wanted[] = {{"ESSENTIAL", 1}};
 
     licraft_agent *agent = licraft_open(argv[1], settings, NULL, NULL);

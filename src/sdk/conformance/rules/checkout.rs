@@ -140,7 +140,7 @@ fn denied(run: &mut Run) -> Result<()> {
         run.fails(&format!("{} {request}", with_directory(run)), code)?;
         ensure!(run.server.in_use("BASE") == 0 && run.server.state().waiters().count() == 0, "it has left something");
     }
-    run.set("require_proof", "true");
+    run.withholds_proofs = true;
     run.fails(&format!("{} 600000 BASE=1", with_directory(run)), "not-granted")?;
     connect_by_environment(run, "a-wrong-token");
     run.fails(&format!("{}-2 600000 BASE=1", with_directory(run)), "token-unknown")
@@ -223,7 +223,7 @@ fn expired(run: &mut Run) -> Result<()> {
     connect_by_environment(run, TOKEN);
     let final_end = run.proof_of(&[run.term(10, -1, -1)], &json!({"over_use": "allow"}))?;
     for (claims, proof, cause, shown) in [
-        (json!({"valid_until": run.day(-1)}), None, None, "expired"),
+        (json!({"valid_until": run.day(-1)}), Some(run.server.signer.proofs.clone()), None, "expired"),
         (json!({}), final_end.clone(), None, "expired"),
         (json!({}), final_end.clone(), Some("busy"), "expired"),
         (json!({}), final_end, Some("suspended"), "suspended"),

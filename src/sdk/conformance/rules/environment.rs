@@ -85,7 +85,7 @@ fn foreign(run: &mut Run) -> Result<()> {
     run.ok("checkin")?;
     run.note("only the state directory tells the vendor and the server");
     run.set_variable(OWN, "");
-    run.set("root", "");
+    run.set("root", "any");
     let sent = run.sends(&checkout, "authorize")?;
     ensure!(sent.post.to == run.ports[0].address, "the product has moved to the other vendor's server");
     run.serve(sent)?;
@@ -94,7 +94,7 @@ fn foreign(run: &mut Run) -> Result<()> {
 
 fn seats(run: &mut Run) -> Result<()> {
     super::inherit::wrapped(run)?;
-    run.set("root", "");
+    run.set("root", "any");
     for (text, count) in [(unknown_string(run, b"another root"), "0"), (own_string(run), "2")] {
         run.set_variable(PLAIN, &text);
         run.says("count SEAT", count)?;

@@ -9,6 +9,7 @@ use std::os::unix::fs::PermissionsExt;
 
 pub(super) const RULES: &[Rule] = &[
     rule("disk.read-only", read_only, "A product that starts on a read-only folder has its licenses, and hears why."),
+    rule("disk.private", private, "Only its owner can enter a state directory, unless it also has other files."),
     rule("disk.gone", gone, "Without its disk, a product renews all that it has, and changes nothing."),
     rule("processes.read", read, "A second process sees each change, and keeps its licenses if the files are damaged."),
     rule("processes.seats", seats, "A second process has a seat exactly as long as the first."),
@@ -33,6 +34,21 @@ fn recovers(run: &mut Run) -> Result<()> {
 
 pub(super) fn is_one_product(run: &Run) -> Result<()> {
     ensure!(run.server.state().instances(None).all(|one| one.duplicate.is_none()), "the server sees two copies");
+    Ok(())
+}
+
+fn private(run: &mut Run) -> Result<()> {
+    run.licensed("BASE=1")?;
+    let folder = run.path("state");
+    let mut mode_after_a_start = || {
+        run.kill();
+        fs::set_permissions(&folder, fs::Permissions::from_mode(0o755))?;
+        run.says("count BASE", "1")?;
+        anyhow::Ok(fs::metadata(&folder)?.permissions().mode() & 0o777)
+    };
+    ensure!(mode_after_a_start()? == 0o700, "the directory stays open to others");
+    fs::write(folder.join("notes.txt"), "")?;
+    ensure!(mode_after_a_start()? == 0o755, "the agent closes a directory that is not only its own");
     Ok(())
 }
 

@@ -1,7 +1,7 @@
 //! Seats that `licraft agent run` hands down. Process 0 stands for the wrapper, and process 1 for its product.
 
 use super::{MINUTE, rule};
-use crate::server::{JOB_TOKEN, LEASE, TOKEN};
+use crate::server::{JOB_TOKEN, LEASE, Reply, TOKEN};
 use crate::vendor::with;
 use crate::{Rule, Run};
 use anyhow::{Context, Result, ensure};
@@ -102,8 +102,8 @@ fn checks(run: &mut Run) -> Result<()> {
     }
     ensure!(!run.value("storage-failure")?.is_empty(), "the status does not name the problem");
 
-    run.set("require_proof", "true");
-    hand_down(run, &response, &json!({}))?;
+    let unproven = Reply { status: 200, body: response.to_string().into() }.without_proofs()?;
+    hand_down(run, &serde_json::from_slice(&unproven.body)?, &json!({}))?;
     run.says("count SEAT", "0").context("without a proof")?;
     for (policy, count) in [(json!({"versions": {"from": [2]}}), "0"), (json!({}), "2")] {
         let mut proofs = json!(run.proof(&with(run.sold(None, &policy), &json!({"tag": "SEAT"})))?);

@@ -4,6 +4,7 @@ use super::{DAY, HOUR, MINUTE, YEARS, rule};
 use crate::Rule;
 use crate::run::Run;
 use crate::server::{LEASE, Reply, TOKEN, restored};
+use agent::message::SignedAnswer;
 use agent::renewal::SeatKey;
 use anyhow::Context;
 use anyhow::{Result, ensure};
@@ -290,9 +291,9 @@ fn files_refused(run: &mut Run) -> Result<()> {
     let old = export(run, "borrow 5 BASE=2")?;
     let new = export(run, "borrow 0 BASE=1")?;
     import(run, &old, "error")?;
-    let jws =
-        Jws { signature: serde_json::from_slice::<Jws>(&old.body)?.signature, ..serde_json::from_slice(&new.body)? };
-    import(run, &Reply { status: 200, body: serde_json::to_vec(&jws)? }, "error")?;
+    let mut forged: SignedAnswer = serde_json::from_slice(&new.body)?;
+    forged.jws.signature = serde_json::from_slice::<SignedAnswer>(&old.body)?.jws.signature;
+    import(run, &Reply { status: 200, body: serde_json::to_vec(&forged)? }, "error")?;
     import(run, &new, "ok")?;
     export(run, "borrow 0")?;
     import(run, &new, "error")?;

@@ -15,7 +15,7 @@ pub(super) const RULES: &[Rule] = &[
     rule("state.values", values, "A state that claims more than was signed does not get it."),
     rule("state.signed", signed, "The stored answer and its proofs are checked at each start."),
     rule("state.root", root, "The root of the settings counts, not the stored one."),
-    rule("state.older", older, "A state without signed bytes works, except with require_proof."),
+    rule("state.older", older, "A state without signed bytes works only for any vendor."),
 ];
 
 /// It can change a member, whose name it gets in lower case. `false` removes the member.
@@ -71,7 +71,7 @@ fn values(run: &mut Run) -> Result<()> {
         ("lease_seconds", None, "count BASE"),
     ] {
         let seat = name == "lease_seconds";
-        run.grant(&if seat { json!({"lease_seconds": 600}) } else { json!({"valid_until": run.day(5)}) }, None)?;
+        run.grant_proven(&if seat { json!({"lease_seconds": 600}) } else { json!({"valid_until": run.day(5)}) })?;
         run.pass(601_000)?;
         let before = run.value(question)?;
         run.note(format!("{name} in the state becomes {new:?}"));
@@ -124,7 +124,8 @@ fn older(run: &mut Run) -> Result<()> {
     run.knows_proofs()?;
     run.grant_sold(&json!({}), None, &json!({}))?;
     ensure!(rewrite(run, &|name, _| name != "signed")?, "no JSON file has a member \"signed\"");
+    run.set("root", "any");
     run.shows(1, "In Compliance")?;
-    run.set("require_proof", "true");
+    run.set("root", &pki::ca::fingerprint(run.server.root.cert_der()));
     has_nothing_and_asks(run)
 }

@@ -5,6 +5,7 @@ use super::{DAY, HOUR, MINUTE, YEARS, rule};
 use crate::vendor::with;
 use crate::{Rule, Run};
 use anyhow::{Context, Result, ensure};
+use pki::ca::fingerprint;
 use serde_json::json;
 
 pub(super) const RULES: &[Rule] = &[
@@ -16,8 +17,9 @@ pub(super) const RULES: &[Rule] = &[
     rule("terms.borrowed", borrowed, "A license that is borrowed into the grace period works offline until its date."),
     rule("terms.release-date", release_date, "A policy can require a release date for its maintenance check."),
     rule("terms.version", version, "Each authorization tells the version, and a new one is told at once."),
-    rule("proofs.optional", optional, "Without require_proof, an answer without a current proof counts."),
-    rule("proofs.required", required, "With require_proof it does not. The setting is not stored, and needs root."),
+    rule("proofs.root", root, "An agent needs a root, and a license a proof, unless the root is \"any\"."),
+    rule("proofs.expired", expired, "Without require_proof, an expired proof counts, and still sets the limits."),
+    rule("proofs.required", required, "With require_proof it does not. The setting is not stored, and needs a root."),
     rule("proofs.file", file, "A proof also comes in a file."),
     rule("proofs.give-back", give_back, "A license with a hard limit is not used after a request that gives it back."),
 ];
@@ -25,7 +27,7 @@ pub(super) const RULES: &[Rule] = &[
 fn valid_until(run: &mut Run) -> Result<()> {
     run.knows_proofs()?;
     ensure!(run.value("license BASE paidUntil")?.is_empty(), "a perpetual license has an end");
-    run.grant(&json!({"paid_until": run.day(2), "valid_until": run.day(5)}), None)?;
+    run.grant_proven(&json!({"paid_until": run.day(2), "valid_until": run.day(5)}))?;
     run.shows_day("paidUntil", 2)?;
     run.shows_day("validUntil", 5)?;
     run.pass(DAY)?;
@@ -164,32 +166,52 @@ fn version(run: &mut Run) -> Result<()> {
     Ok(())
 }
 
-fn optional(run: &mut Run) -> Result<()> {
+fn root(run: &mut Run) -> Result<()> {
     run.knows_proofs()?;
+    run.set("root", "");
+    ensure!(run.ok("state").is_err(), "the agent opens without a root");
+    run.set("root", "any");
     run.says("attribute BASE edition", "pro")?;
-    run.grant_sold(&json!({}), Some(2), &json!({}))?;
-    run.pass_until(run.day(181))?;
+    run.grant(&json!({}), None)?;
     run.shows(1, "In Compliance")?;
-    run.says("attribute BASE edition", "enterprise")
+
+    run.set("root", &fingerprint(run.server.root.cert_der()));
+    run.shows_ended("Not Proven")?;
+    ensure!(run.due()? == 0, "the agent does not ask for the missing proof");
+    run.withholds_proofs = true;
+    run.settle()?;
+    run.shows_ended("Not Proven")?;
+    run.withholds_proofs = false;
+    run.pass(2 * HOUR)?;
+    run.settle()?;
+    ensure!(!run.seen.is_empty(), "the agent does not ask again after an hour");
+    run.shows(1, "In Compliance")?;
+    run.says("state", "authorized")
+}
+
+fn expired(run: &mut Run) -> Result<()> {
+    run.knows_proofs()?;
+    run.grant_sold(&json!({"count": 20}), Some(200), &json!({"grace_days": 0}))?;
+    run.pass_until(run.day(181))?;
+    run.shows(10, "In Compliance")?;
+    run.says("attribute BASE edition", "basic")?;
+    run.pass_until(run.day(201))?;
+    run.shows_ended("Expired")
 }
 
 fn required(run: &mut Run) -> Result<()> {
     run.knows_proofs()?;
     run.set("require_proof", "true");
-    run.shows_ended("Not Proven")?;
-    ensure!(run.due()? == 0, "the agent does not ask for the missing proof");
-    run.settle()?;
-    run.pass(2 * HOUR)?;
-    run.settle()?;
-    ensure!(!run.seen.is_empty(), "the agent does not ask again after an hour");
     run.grant_sold(&json!({}), None, &json!({}))?;
     run.shows(1, "In Compliance")?;
-    run.says("state", "authorized")?;
-    run.ok("request BASE=1")?;
-    run.set("root", "");
-    ensure!(run.ok("state").is_err(), "the agent opens with require_proof and without root");
+    run.pass_until(run.day(181))?;
+    run.shows_ended("Not Proven")?;
     run.set("require_proof", "");
-    run.shows(1, "In Compliance")
+    run.shows(1, "In Compliance")?;
+    run.set("require_proof", "true");
+    run.set("root", "any");
+    ensure!(run.ok("state").is_err(), "the agent opens with require_proof for any vendor");
+    Ok(())
 }
 
 fn file(run: &mut Run) -> Result<()> {

@@ -190,7 +190,8 @@ fn answers_signature(run: &mut Run) -> Result<()> {
         Ok(Reply { status: 200, body: serde_json::to_vec(&Jws { protected, payload, signature })? })
     })?;
     forged(run, "has a signature of zeros", |run, answer| {
-        let jws = Jws { signature: "A".repeat(86), ..serde_json::from_slice(&run.server.signer.sign(&answer)?.body)? };
+        let agent::message::SignedAnswer { jws, .. } = serde_json::from_slice(&run.server.signer.sign(&answer)?.body)?;
+        let jws = Jws { signature: "A".repeat(86), ..jws };
         Ok(Reply { status: 200, body: serde_json::to_vec(&jws)? })
     })?;
     Ok(())
@@ -248,7 +249,7 @@ fn answers_root(run: &mut Run) -> Result<()> {
     run.start(&format!("register {TOKEN}"))?;
     run.ends("error untrusted")?;
     run.reinstall()?;
-    run.set("root", "");
+    run.set("root", "any");
     forged(run, "comes from another vendor", of_another_vendor)?;
     run.set("root", &fingerprint(stranger("Vendor Root")?.cert_der()));
     run.says("count BASE", "0").context("a license from another root counts")?;

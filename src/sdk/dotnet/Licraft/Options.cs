@@ -33,10 +33,13 @@ public abstract class ProductOptions
     /// <summary>A proxy as <c>http://[NAME:PASSWORD@]HOST:PORT</c>. Defaults to <c>LICRAFT_PROXY</c>.</summary>
     public string? Proxy { get; init; }
 
-    /// <summary>Your vendor root, as a fingerprint or PEM text. Build it into your product.</summary>
+    /// <summary>
+    /// Required: your vendor root, built into your product as a fingerprint or PEM text. A license then needs your
+    /// proof. <c>"any"</c> accepts the licenses of every vendor.
+    /// </summary>
     public string? VendorRoot { get; init; }
 
-    /// <summary>Whether a license counts only with the vendor's proof. Requires <see cref="VendorRoot"/>.</summary>
+    /// <summary>Whether a license also stops when the vendor's proof expires.</summary>
     public bool RequireProof { get; init; }
 
     /// <summary>Whether licenses stop after their grace period. Defaults to true only for a checkout.</summary>
@@ -88,6 +91,12 @@ public abstract class ProductOptions
     {
         ArgumentException.ThrowIfNullOrWhiteSpace(ProductId);
         ArgumentException.ThrowIfNullOrWhiteSpace(SoftwareVersion);
+        if (string.IsNullOrEmpty(VendorRoot))
+        {
+            throw new ArgumentException(
+                "The vendor root is missing. Build the text of your vendor-root.pem into the product as VendorRoot, "
+                    + "or set VendorRoot to \"any\" to accept the licenses of every vendor.");
+        }
         return
         [
             Setting("pid", ProductId),

@@ -30,6 +30,7 @@ internal sealed class Fixture : IDisposable
         {
             ProductId = "TEST",
             SoftwareVersion = "1",
+            VendorRoot = "any",
             StateDirectory = PathOf(name),
             Connection = HungConnection,
             Timeout = timeout ?? Timeout.InfiniteTimeSpan,
@@ -42,6 +43,7 @@ internal sealed class Fixture : IDisposable
         {
             ProductId = "TEST",
             SoftwareVersion = "1",
+            VendorRoot = "any",
             StateDirectory = PathOf(name),
             Connection = _connection,
             User = "ann",
@@ -54,6 +56,7 @@ internal sealed class Fixture : IDisposable
     {
         ProductId = "TEST",
         SoftwareVersion = "1",
+        VendorRoot = "any",
         StateDirectory = PathOf(name),
         Connection = _connection,
         WaitTimeout = wait ?? Timeout.InfiniteTimeSpan,

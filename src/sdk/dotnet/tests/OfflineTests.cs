@@ -11,7 +11,7 @@ internal static class OfflineTests
     public static async Task WrongArgumentsAreNamedAsync(Fixture fixture)
     {
         using Agent agent = fixture.OpenOffline("agent");
-        var label = new CheckoutOptions { ProductId = "TEST", SoftwareVersion = "1", Label = "a\0b" };
+        var label = new CheckoutOptions { ProductId = "TEST", SoftwareVersion = "1", VendorRoot = "any", Label = "a\0b" };
         (string Name, Func<Task> Call)[] cases =
         [
             ("token", () => agent.RegisterAsync("cut\0here")),
@@ -99,6 +99,7 @@ internal static class OfflineTests
         {
             ProductId = "TEST",
             SoftwareVersion = "1",
+            VendorRoot = "any",
             StateDirectory = fixture.PathOf("checkout"),
             Connection = fixture.HungConnection,
             Timeout = Timeout.InfiniteTimeSpan,

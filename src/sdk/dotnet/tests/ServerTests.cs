@@ -103,6 +103,7 @@ internal static class ServerTests
         {
             ProductId = "TEST",
             SoftwareVersion = "1",
+            VendorRoot = "any",
             StateDirectory = fixture.PathOf("shared"),
             User = "ann",
         };

@@ -9,12 +9,14 @@ import licraft.Status;
 public final class Example {
     public static void main(String[] args) throws InterruptedException {
         if (args.length != 4) {
-            System.err.println("Usage: Example FOLDER URL CA TOKEN");
+            System.err.println("Usage: VENDOR_ROOT=... java Example FOLDER URL CA TOKEN");
             System.exit(2);
         }
         var device = new Device("EXAMPLE-JAVA", "1");
-        // A real product also pins its vendor with root(), and calls run() in a thread.
-        try (Agent agent = Agent.builder(Path.of(args[0]), device).url(args[1]).ca(args[2]).open()) {
+        // A real product has its vendor root built in, so that no customer can replace it.
+        String root = System.getenv("VENDOR_ROOT");
+        // A product that keeps running also calls run() in a thread.
+        try (Agent agent = Agent.builder(Path.of(args[0]), device).root(root).url(args[1]).ca(args[2]).open()) {
             if (agent.status().state() == Status.State.UNREGISTERED) {
                 agent.register(args[3]);
             }

@@ -1,5 +1,6 @@
-"""A product that registers and gets a license: product.py FOLDER URL CA TOKEN."""
+"""A product that registers and gets a license: VENDOR_ROOT=... product.py FOLDER URL CA TOKEN."""
 
+import os
 import sys
 
 import licraft
@@ -7,8 +8,10 @@ import licraft
 if len(sys.argv) != 5:
     sys.exit(__doc__)
 folder, url, ca, token = sys.argv[1:]
+# A real product has its vendor root built in, so that no customer can replace it.
+root = os.environ.get("VENDOR_ROOT")
 with licraft.Agent(
-    folder, url=url, ca=ca, pid="EXAMPLE-PYTHON", sn="1", product_type="Example", software_version="1.0"
+    folder, url=url, ca=ca, root=root, pid="EXAMPLE-PYTHON", sn="1", product_type="Example", software_version="1.0"
 ) as agent:
     if agent.status().state == "unregistered":
         agent.register(token)

@@ -74,6 +74,7 @@ class Agent:
 
     Calls take turns and raise `Error`. `count`, `status` and `due` never wait for the network.
     `folder` has a default for each product, user and host. With `ephemeral`, it is a job, which needs none.
+    `root` is required: the text of your vendor-root.pem, or "any" to accept the licenses of every vendor.
     """
 
     def __init__(

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 
 class Options(TypedDict, total=False):
-    """The optional settings of `Agent`."""
+    """The further settings of `Agent`. Only `root` is required."""
 
     connection: str | None
     root: str | None

@@ -13,6 +13,8 @@ use windows as native;
 pub(super) use native::{
     boot, has_killed_threads, keep_library_loaded, open_private, read, remove, replace, state_home, uptime,
 };
+#[cfg(unix)]
+pub(super) use unix::make_private;
 #[cfg(windows)]
 pub use windows::ansi_path;
 

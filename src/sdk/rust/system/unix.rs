@@ -4,7 +4,7 @@ use super::Existing;
 use rustix::time::{ClockId, clock_gettime};
 use std::fs::{self, File};
 use std::io;
-use std::os::unix::fs::OpenOptionsExt;
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -55,6 +55,23 @@ pub(crate) fn open_private(path: &Path, existing: Existing) -> io::Result<File> 
         .truncate(false)
         .create_new(existing == Existing::Refuse)
         .open(path)
+}
+
+/// Closes a directory of this user to others, unless it also serves another purpose, as `/tmp` or a home directory does.
+pub(crate) fn make_private(directory: &Path, is_own_file: fn(&str) -> bool) -> io::Result<()> {
+    const STICKY: u32 = 0o1000;
+    let metadata = fs::metadata(directory)?;
+    let mode = metadata.mode();
+    let is_open = mode & 0o077 != 0;
+    if !is_open || mode & STICKY != 0 || metadata.uid() != rustix::process::geteuid().as_raw() {
+        return Ok(());
+    }
+    for entry in fs::read_dir(directory)? {
+        if !entry?.file_name().to_str().is_some_and(is_own_file) {
+            return Ok(());
+        }
+    }
+    fs::set_permissions(directory, fs::Permissions::from_mode(mode & 0o700))
 }
 
 /// Renames a file, so that the new name survives a power cut.

@@ -54,7 +54,7 @@ def main(directory: Path) -> None:
     connection = f"licraft://token@127.0.0.1:{listener.getsockname()[1]}/sha256:{'0' * 64}"
     product = subprocess.run(
         [*sys.argv[1:], state],
-        env=os.environ | {"LICRAFT_CONNECTION": connection},
+        env=os.environ | {"LICRAFT_CONNECTION": connection, "VENDOR_ROOT": "any"},
         capture_output=True,
         timeout=DEADLINE_SECONDS,
         check=False,

@@ -93,7 +93,7 @@ class Case(unittest.TestCase):
         return process
 
     def driver_command(self) -> list[str]:
-        settings = "clock=C:\\clock pid=DRIVER product_type=Driver software_version=1.0 timeout_ms=20000"
+        settings = "clock=C:\\clock root=any pid=DRIVER product_type=Driver software_version=1.0 timeout_ms=20000"
         return [*DRIVER, f"folder={self.folder}", f"sn={self.name}", *settings.split()]
 
     def ask(self, driver: subprocess.Popen[str], command: str, expected: str = "ok") -> None:

@@ -10,7 +10,7 @@
 #define IS(name) (strcmp(argv[1], name) == 0)
 
 static HMODULE library;
-static const char *settings[] = {"pid=HOST", "software_version=1.0", NULL};
+static const char *settings[] = {"root=any", "pid=HOST", "software_version=1.0", NULL};
 static const licraft_license seat = {"CONSOLE", 1};
 
 // Lets the test look at the server.
@@ -84,7 +84,7 @@ static void run_without_console(const char *folder) {
 static void print_error(void) { printf("%s: %s\n", CALL(licraft_error_code)(), CALL(licraft_error_text)()); }
 
 static void pass_wrong_arguments(const char *folder) {
-    const char *ansi_user[] = {"pid=HOST", "user=M\xfcller", NULL};
+    const char *ansi_user[] = {"root=any", "pid=HOST", "user=M\xfcller", NULL};
     const licraft_license ansi_tag = {"PR\xdc" "FUNG", 1};
     CHECK(!CALL(licraft_open)(folder, ansi_user, NULL, NULL));
     print_error();

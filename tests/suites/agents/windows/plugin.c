@@ -5,7 +5,7 @@
 static licraft_agent *agent;
 
 __declspec(dllexport) bool start(const char *folder) {
-    const char *settings[] = {"pid=PLUGIN", "software_version=1.0", NULL};
+    const char *settings[] = {"root=any", "pid=PLUGIN", "software_version=1.0", NULL};
     const licraft_license seat = {"CONSOLE", 1};
     agent = licraft_checkout(folder, settings, &seat, 1, 60000);
     return agent != NULL;

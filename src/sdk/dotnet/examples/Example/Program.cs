@@ -1,4 +1,4 @@
-// A product that holds a license: LICRAFT_CONNECTION=... dotnet Example.dll [DIRECTORY]
+// A product that holds a license: LICRAFT_CONNECTION=... VENDOR_ROOT=... dotnet Example.dll [DIRECTORY]
 
 using Licraft;
 
@@ -6,6 +6,8 @@ var options = new CheckoutOptions
 {
     ProductId = "EXAMPLE-DOTNET",
     SoftwareVersion = "1.0",
+    // A real product has its vendor root built in, so that no customer can replace it.
+    VendorRoot = Environment.GetEnvironmentVariable("VENDOR_ROOT"),
     StateDirectory = args.FirstOrDefault(),
     ServerWaitTimeout = TimeSpan.FromSeconds(10),
 };

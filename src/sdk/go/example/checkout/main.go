@@ -1,4 +1,4 @@
-// Checkout is the smallest desktop product: LICRAFT_CONNECTION=licraft://... checkout [DIRECTORY]
+// Checkout is the smallest desktop product: LICRAFT_CONNECTION=... VENDOR_ROOT=... checkout [DIRECTORY]
 package main
 
 import (
@@ -15,7 +15,9 @@ import (
 func main() {
 	// It waits as long as the seat is busy, but only 10 seconds for a missing server.
 	const noLimit = time.Duration(math.MaxInt64)
-	config := licraft.Config{PID: "EXAMPLE-GO", SoftwareVersion: "1.0", ServerWait: 10 * time.Second}
+	// A real product has its vendor root built in, so that no customer can replace it.
+	root := os.Getenv("VENDOR_ROOT")
+	config := licraft.Config{PID: "EXAMPLE-GO", SoftwareVersion: "1.0", Root: root, ServerWait: 10 * time.Second}
 	if len(os.Args) > 1 {
 		config.Folder = os.Args[1]
 	}

@@ -17,6 +17,8 @@ import java.util.OptionalInt;
 
 /** The settings of an agent, from {@link Agent#builder}. A bad value throws IllegalArgumentException. */
 public final class Builder {
+    private static final String ANY_VENDOR = "any";
+
     private final Path folder; // null for the default, and for a job
     private final String pid;
     private final String serial; // null for the default
@@ -33,7 +35,8 @@ public final class Builder {
     private List<URI> urls = List.of();
     private List<String> caFingerprints = List.of();
     private List<X509Certificate> caCertificates = List.of();
-    private String root;
+    private String root; // null for any vendor
+    private boolean acceptsAnyVendor;
     private URI proxy;
     private String user;
     private String label;
@@ -134,7 +137,7 @@ public final class Builder {
         return this;
     }
 
-    /** Whether a license counts only with the vendor's proof. It needs {@link #root}. Build both into the product. */
+    /** Whether a license also stops when the vendor's proof expires. The {@link #root} must not be "any". */
     public Builder requireProof(boolean required) {
         requireProof = required;
         return this;
@@ -163,11 +166,33 @@ public final class Builder {
         return this;
     }
 
-    /** The vendor root: its fingerprint, or the text of a PEM file. Without it, the first answer is trusted. */
+    /**
+     * Required: your vendor root, built into the product as its fingerprint or the text of a PEM file. A license then
+     * needs your proof. {@code "any"} accepts the licenses of every vendor.
+     */
     public Builder root(String root) {
-        var certificates = pem(root);
-        this.root = certificates.isEmpty() ? fingerprint(root) : Crypto.fingerprint(certificates.get(0));
+        if (root == null || root.isEmpty()) throw missingRoot();
+        this.root = root.equals(ANY_VENDOR) ? null : rootFingerprint(root);
+        acceptsAnyVendor = this.root == null;
         return this;
+    }
+
+    private static String rootFingerprint(String root) {
+        var certificates = pem(root);
+        return certificates.isEmpty() ? fingerprint(root) : Crypto.fingerprint(certificates.get(0));
+    }
+
+    private void checkRoot() {
+        if (root == null && !acceptsAnyVendor) throw missingRoot();
+        if (requireProof && acceptsAnyVendor) {
+            throw new IllegalArgumentException(
+                    "Proofs cannot be checked for any vendor. Pass the text of your vendor-root.pem to root().");
+        }
+    }
+
+    private static IllegalArgumentException missingRoot() {
+        return new IllegalArgumentException("The vendor root is missing. Build the text of your vendor-root.pem into"
+                + " the product and pass it to root(), or pass \"any\" to accept the licenses of every vendor.");
     }
 
     /**
@@ -229,6 +254,7 @@ public final class Builder {
 
     /** Reads the state, or creates it. It sends nothing. Several agents can share it, each with its own requests. */
     public Agent open() throws LicenseException {
+        checkRoot();
         Path directory = directory();
         if (directory == null && !isOnlyForJobs) throw DefaultFolder.missing();
         return open(directory, findServer(directory), false);
@@ -244,6 +270,7 @@ public final class Builder {
     public Checkout checkout(Duration limit, Map<String, ? extends Number> licenses)
             throws LicenseException, InterruptedException {
         Objects.requireNonNull(limit, "limit");
+        checkRoot();
         Counts counts = Counts.checked(licenses);
         OptionalInt borrowDays = Borrowing.days();
         Path directory = directory();
@@ -283,9 +310,6 @@ public final class Builder {
         boolean hasCa = !caFingerprints.isEmpty() || !caCertificates.isEmpty();
         if (!urls.isEmpty() && !hasCa && server == null) {
             throw new IllegalArgumentException("The TLS authority is missing. Call ca() with the --ca of the token.");
-        }
-        if (requireProof && root == null) {
-            throw new IllegalArgumentException("Proofs cannot be checked without the vendor root. Call root().");
         }
         boolean isJob = directory == null;
         List<URI> addresses = server == null || !urls.isEmpty()

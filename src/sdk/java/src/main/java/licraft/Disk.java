@@ -3,6 +3,7 @@ package licraft;
 import java.io.FileInputStream;
 import java.io.IOException;
 import java.io.RandomAccessFile;
+import java.io.UncheckedIOException;
 import java.nio.channels.AsynchronousFileChannel;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -15,9 +16,13 @@ import java.nio.file.attribute.FileAttribute;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.nio.file.attribute.UserPrincipal;
 import java.util.List;
+import java.util.function.Predicate;
 
 /** What Windows does differently with files than Linux and macOS. */
 final class Disk {
+    private static final int STICKY = 01000;
+    private static final int OWNER = 0700;
+    private static final int GROUP_AND_OTHERS = 0077;
     /** Milliseconds. A reader or a virus scanner can have the file open. */
     private static final long LONG_WAIT = 2000;
     /** Enough for a rename. It is short, because a lasting refusal looks the same. */
@@ -32,6 +37,24 @@ final class Disk {
     static void createFolder(Path path) throws IOException {
         if (posix(path)) syncParent(Files.createDirectories(path, mode("rwx------")));
         else Files.createDirectories(path);
+    }
+
+    /** Closes a directory of this user to others, unless it also serves another purpose, as /tmp or a home does. */
+    static void makePrivate(Path directory, Predicate<String> isOwnFile) {
+        if (!directory.getFileSystem().supportedFileAttributeViews().contains("unix")) return;
+        try {
+            int mode = (int) Files.getAttribute(directory, "unix:mode");
+            if ((mode & GROUP_AND_OTHERS) == 0 || (mode & STICKY) != 0) return;
+            // Only root could change the directory of another user.
+            boolean isRoot = "root".equals(System.getProperty("user.name"));
+            if (isRoot && (int) Files.getAttribute(directory, "unix:uid") != 0) return;
+            try (var files = Files.list(directory)) {
+                if (!files.map(file -> file.getFileName().toString()).allMatch(isOwnFile)) return;
+            }
+            Files.setAttribute(directory, "unix:mode", mode & OWNER);
+        } catch (IOException | UncheckedIOException ignored) {
+            // A read-only disk must not stop the product, and the files are private anyway.
+        }
     }
 
     /** Creates an empty file for this user alone. */

@@ -10,10 +10,13 @@ import java.nio.file.Path;
 import java.util.Arrays;
 import java.util.Optional;
 import java.util.function.Function;
+import java.util.regex.Pattern;
 
 /** The files of an agent. Each lock has a file that nobody reads or replaces, and readers keep no file open. */
 final class Folder {
     static final String STATE = "state.json";
+    private static final Pattern OWN_FILE =
+            Pattern.compile("state\\.json|\\.state\\.json.*\\.new|lock|mutex|turn|leases|process-\\d+(\\.lock)?");
 
     final Path path;
     final Path state;
@@ -27,6 +30,7 @@ final class Folder {
         try {
             if (!Files.isDirectory(given)) Disk.createFolder(given);
             path = given.toRealPath();
+            Disk.makePrivate(path, OWN_FILE.asMatchPredicate());
         } catch (IOException e) {
             throw failure("open", given, e);
         }

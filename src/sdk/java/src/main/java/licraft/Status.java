@@ -87,7 +87,7 @@ public record Status(State state, Instant time, Optional<Registration> registrat
         EXPIRED,
         /** The seat was not renewed in time. */
         LEASE_ENDED,
-        /** {@link Builder#requireProof} is set, and the proof is missing or too old. */
+        /** The vendor's proof is missing, or has expired under {@link Builder#requireProof}. */
         NOT_PROVEN,
         /** The license is not for this version or release date. */
         VERSION_NOT_ALLOWED

@@ -33,12 +33,15 @@ final class Verdict {
         // The server tells the agent's time, and could hold it back.
         long now = settings.requireProof() ? Math.max(agentTime, wall) : agentTime;
         if (proof != null) now = Math.max(now, proof.issued);
-        if (proof != null && now < proof.expires) {
+        boolean needsProof = settings.root() != null;
+        // An expired proof still sets the limits, or a changed server could lift them by sending an old one.
+        boolean outlivesExpiry = needsProof && !settings.requireProof();
+        if (proof != null && (now < proof.expires || outlivesExpiry)) {
             limit(proof, now, settings.enforces() || proof.ends);
             // The product compares it with Status.time().
             if (enforceFrom <= now) enforceFrom = Math.min(enforceFrom, agentTime);
             if (!proof.allows(settings.version(), settings.releaseDate())) stopped = Reason.VERSION_NOT_ALLOWED;
-        } else if (settings.requireProof()) {
+        } else if (needsProof) {
             stopped = Reason.NOT_PROVEN;
         }
         // Overage is not paid for either, but ends with a term that still runs.

@@ -98,7 +98,7 @@ final class NetworkTest {
     }
 
     private static Builder builder(Path work, String host) throws IOException {
-        return Agent.builder(Files.createTempDirectory(work, "state"), "P")
+        return Agent.builder(Files.createTempDirectory(work, "state"), "P").root("any")
                 .connection("licraft://token@" + host + "/sha256:" + "ab".repeat(32));
     }
 

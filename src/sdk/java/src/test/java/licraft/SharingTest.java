@@ -82,7 +82,7 @@ final class SharingTest {
     }
 
     private static Agent open(Path folder) throws LicenseException {
-        return Agent.builder(folder, "P").open();
+        return Agent.builder(folder, "P").root("any").open();
     }
 
     private static boolean isLocked(Path file) throws Exception {
