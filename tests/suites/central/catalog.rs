@@ -110,8 +110,9 @@ fn a_new_floating_license_refuses_overage_and_a_sold_one_stays_as_it_is() {
     assert_eq!(["LISTED", "UNSOLD", "SOLD"].map(|tag| order(tag, &json!({}))), [LIMITED, LIMITED, "lease: 60 s"]);
     assert_eq!(["INTRODUCED", "PLAIN"].map(|tag| order(tag, &lease)), [LIMITED; 2]);
     assert_eq!(order("CHOSEN", &json!({"lease_seconds": 60, "over_use": "allow"})), "lease: 60 s");
-    shop.entitle(json!({"name": "X", "quantity": 2, "policy": lease})).unwrap();
-    assert_eq!(shop.rules_of("Example", "X"), LIMITED);
+    let entitled = of_customer(json!({"tag": "ENTITLED", "name": "Entitled", "quantity": 2, "policy": lease}));
+    shop.ask(json!({"set-license": entitled})).unwrap();
+    assert_eq!(shop.rules_of("Example", "ENTITLED"), LIMITED);
 }
 
 #[test]

@@ -40,7 +40,7 @@ async fn a_proof_has_the_policy_and_the_terms_of_all_that_cover_the_license() {
     shop.go_to("2031-06-01");
     let sent = shop.send(&mut request);
     assert_eq!(proof(&shop, &sent.proofs, "X")["terms"], json!(terms[1..]), "the last ended term stays");
-    assert_eq!(sent.entitlements[2].terms, []);
+    assert_eq!(sent.entitlements[2].terms.len(), 1, "also for the server, which would otherwise grant overage");
 }
 
 #[tokio::test]

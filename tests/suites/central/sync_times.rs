@@ -101,7 +101,7 @@ async fn new_overage_fetches_a_purchase_within_minutes_and_lasting_overage_backs
 
     // More overage is new too, but waits for the brake.
     shop.sync().await;
-    let synchronized = shop.now();
+    let synchronized = shop.ledger.now().0;
     shop.advance_to(synchronized + Millis::MINUTE);
     shop.add("B", json!([{"tag": "X", "quantity": 4}])).unwrap();
     shop.new_product_requests(2, "X", 2);
