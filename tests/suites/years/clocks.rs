@@ -127,6 +127,8 @@ fn turning_the_clock_back_prolongs_nothing() {
         |rig| rig.go_to(rig.now() + TERM + DAY),
         |rig| {
             rig.start_after(TERM + DAY);
+            // The first one only repeats the response that was held back.
+            rig.synchronize();
             rig.synchronize();
         },
     ];

@@ -13,6 +13,9 @@ use pki::{ca, random};
 use raft::Timings;
 use std::sync::Arc;
 
+/// A cluster CA is valid from 2026 on, because a host's clock may be ahead at its first start.
+const EARLIEST_START: Millis = Millis(20_454 * Millis::DAY);
+
 /// Creates the identity of the first node in a new cluster with the CA `ca`.
 pub fn identity(
     config: &Config,
@@ -52,6 +55,8 @@ pub fn identity(
 
 /// The same with a new CA and a new sealing key.
 pub fn fresh_identity(config: &Config, now: Millis) -> anyhow::Result<NodeIdentity> {
-    let ca = Authority::self_signed(&format!("{} cluster CA", config.name), CLUSTER_CA_DAYS, now)?;
+    let backdated_days = now.0.saturating_sub(EARLIEST_START.0) / Millis::DAY;
+    let since = Millis(now.0 - backdated_days * Millis::DAY);
+    let ca = Authority::self_signed(&format!("{} cluster CA", config.name), backdated_days + CLUSTER_CA_DAYS, since)?;
     identity(config, now, 1, Arc::new(ca), Sealer::generate())
 }

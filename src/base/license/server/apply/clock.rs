@@ -90,7 +90,8 @@ impl Apply<'_> {
             return Err(refuse(Reason::State, message));
         }
         self.state.meta.unconfirmed = wall.0.saturating_sub(confirmed.0);
-        self.rewind(wall)
+        self.rewind(wall);
+        Ok(Outcome::Done)
     }
 
     /// See [`crate::Command::ConfirmTime`].
@@ -105,7 +106,10 @@ impl Apply<'_> {
         let confirmed = if right_clock.is_some() { earliest_clock } else { self.state.meta.confirmed() }.max(time);
         let unconfirmed = right_clock.unwrap_or(self.state.meta.expiry).0.saturating_sub(confirmed.0);
         self.state.meta.unconfirmed = if unconfirmed > CLOCK_JUMP { unconfirmed } else { 0 };
-        right_clock.map_or(Ok(Outcome::Done), |wall| self.rewind(wall))
+        if let Some(wall) = right_clock {
+            self.rewind(wall);
+        }
+        Ok(Outcome::Done)
     }
 
     fn doubt_clock(&mut self, new: bool) {

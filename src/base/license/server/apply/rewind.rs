@@ -4,12 +4,12 @@
 //! counted from such a date moves with it. Only the audit log keeps its dates, because they are part of its hashes.
 
 use crate::alerts::{Alert, AlertKind};
-use crate::basics::{AUTHORIZATION_LIFE, CERTIFICATE_BACKDATE, Millis};
+use crate::basics::{AUTHORIZATION_LIFE, Millis};
 use crate::demand::{Need, Sequel};
 use crate::history::Severity;
 use crate::messages::EventValues;
 use crate::products::Instance;
-use crate::state::{Apply, Done, Index, Outcome};
+use crate::state::{Apply, Index};
 use crate::synchronization::{SYNC_DROPPED, SYNC_DUE};
 use crate::tokens::Token;
 use std::sync::Arc;
@@ -63,11 +63,10 @@ impl Present {
 }
 
 impl Apply<'_> {
-    pub(super) fn rewind(&mut self, time: Millis) -> Done {
+    pub(super) fn rewind(&mut self, time: Millis) {
         let present = Present(time);
         let wrong_time = self.now;
         let vas = Vec::from_iter(self.state.virtual_accounts.keys().map(|va| (*va, self.state.failure_counts(*va))));
-        let has_future_ca = self.state.members().all(|member| member.joined > time.plus(CERTIFICATE_BACKDATE));
         self.now = time;
         self.before = time;
         self.redate_server(present);
@@ -85,11 +84,6 @@ impl Apply<'_> {
         self.change_server_certificate(|_| ());
         self.review_browser_certificate();
         self.event(Severity::Minor, None, EventValues::TimeSetBack { wrong_time });
-        // The server was set up during the wrong time, so its CA is not valid yet.
-        if has_future_ca && !self.state.members.is_empty() {
-            self.want_new_keys()?;
-        }
-        Ok(Outcome::Done)
     }
 
     fn redate_server(&mut self, present: Present) {
