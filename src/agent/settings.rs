@@ -70,7 +70,7 @@ pub struct Setup {
     pub ephemeral: bool,
     /// Gives the URLs and the CA unless `settings` has them, and the token for a registration with an empty one.
     pub connection: Option<crate::ConnectionString>,
-    /// Whether a license ends after its term and its grace period, even if its policy lets the product decide. This is
+    /// Whether a license without a current term or grace period is denied, even if it was never purchased. This is
     /// never stored. Default: true for a checkout, and false otherwise.
     pub enforce: Option<bool>,
     /// Whether the login name is sent if no user is configured. Default: true for a checkout or a job.

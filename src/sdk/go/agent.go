@@ -45,7 +45,7 @@ type Config struct {
 	Connection string
 	Boot       uint64 // Identifies the boot from which Clock counts. Default: SystemBoot().
 
-	// NoEnforce lets a Checkout go on after the term and its grace period, if the license's policy allows overage.
+	// NoEnforce lets a Checkout use a license that was never purchased, if the license's policy allows overage.
 	NoEnforce bool
 
 	// Without a User, a Checkout or a job sends the login name. Without a HostName, a Checkout sends the name of the

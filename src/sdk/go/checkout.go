@@ -38,8 +38,8 @@ type Seat struct {
 // if the token is for jobs.
 //
 // ctx only cancels this call: the licenses are held until Close. If a license is denied, the Error has the code and the
-// cause of the denial, and the other licenses are released. The licenses end after their term and its grace period,
-// unless Config.NoEnforce is set. During the grace period, Config.Log gets the date. If LICRAFT_BORROW is set, it
+// cause of the denial, and the other licenses are released. The licenses end after their term and its grace period.
+// During the grace period, Config.Log gets the date. If LICRAFT_BORROW is set, it
 // does what Seat.Borrow does with that many days.
 func Checkout(ctx context.Context, config Config, licenses map[string]int64, limit time.Duration) (*Seat, error) {
 	if err := validateCounts(licenses); err != nil {

@@ -27,7 +27,7 @@ pub const TEMPORARY_DENIALS: [&str; 4] = ["queued", "not-enough-licenses", "seat
 
 /// Licenses that are held until this is dropped. A thread renews them.
 ///
-/// They end after their term and its grace period, unless [`Setup::enforce`] is false. The checkout also writes its
+/// They end after their term and its grace period. The checkout also writes its
 /// [`Checkout::notices`] to standard error.
 #[must_use = "the licenses are released when it is dropped"]
 pub struct Checkout {

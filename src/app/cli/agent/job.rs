@@ -50,7 +50,7 @@ pub(super) struct Args {
     /// Name of the job for administrators. Default: the name of this machine.
     #[arg(long, requires = "command")]
     name: Option<String>,
-    /// Run the command even after the term and its grace period, if the license's policy allows overage.
+    /// Run the command even with a license that was never purchased, if its policy allows overage.
     #[arg(long, requires = "command", help_heading = "Advanced")]
     no_enforce: bool,
     /// Do not send the login name. LICRAFT_PRIVATE=user does the same.

@@ -42,7 +42,7 @@ public abstract class ProductOptions
     /// <summary>Whether a license also stops when the vendor's proof expires.</summary>
     public bool RequireProof { get; init; }
 
-    /// <summary>Whether licenses stop after their grace period. Defaults to true only for a checkout.</summary>
+    /// <summary>Whether a license that was never purchased is denied. Defaults to true only for a checkout.</summary>
     public bool? Enforce { get; init; }
 
     /// <summary>The release date of this version, for licenses with a maintenance period.</summary>

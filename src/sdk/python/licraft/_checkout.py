@@ -103,7 +103,7 @@ class Checkout:
 
     It gives up earlier if no server has responded for `server_wait` seconds. `folder` has a default for each product,
     user and host, and a token for jobs needs none. The default of `connection` is LICRAFT_CONNECTION. A denial raises
-    `Error` with its code. The licenses end after their term and its grace period, unless `enforce` is false. If
+    `Error` with its code. The licenses end after their term and its grace period. If
     LICRAFT_BORROW is set, it does what `borrow` does.
     """
 

@@ -144,7 +144,7 @@ public final class Builder {
     }
 
     /**
-     * Whether the licenses of a checkout end after their term and its grace period, even if their policy allows
+     * Whether a checkout is denied a license that was never purchased, even if its policy allows
      * overage. The default is true.
      */
     public Builder enforce(boolean enforced) {
