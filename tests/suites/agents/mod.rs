@@ -89,7 +89,8 @@ fn conforms(driver: &str) {
 /// The rules that use each setting and each function of a binding.
 const BINDING_RULES: &str = "addresses.learned,addresses.standby,basics,calls,checkout,errors,files,jobs,proxy,queue,\
     borrow.date,clock.hours,copies.link,environment.addresses,\
-    disk.read-only,inherit.use,processes,proofs.required,proofs.root,reports.keep,seats.key,seats.reboot,terms.valid-until,\
+    disk.read-only,inherit.use,processes,proofs.required,proofs.root,reports.keep,seats.key,seats.reboot,\
+    terms.valid-until,\
     terms.version,environment.foreign,environment.proxy,identity.private,idle.job,outage.server-wait,outage.status,\
     return.denied,return.lease,desktop.directory,desktop.unconnected";
 
@@ -173,7 +174,7 @@ fn check_changed_go(file: &str, right: &str, wrong: &str, rules: &str) -> std::p
 #[test]
 fn an_agent_that_does_not_name_proofs_skips_their_rules() {
     need_sdks();
-    let rules = "answers.typ,terms,proofs,lies,state";
+    let rules = "tls.issuer,terms,proofs,lies,state";
     let run = check_changed_go(
         "message.go",
         r#"{"addresses", "borrow", "chain", "proof","#,

@@ -11,7 +11,13 @@ internal static class OfflineTests
     public static async Task WrongArgumentsAreNamedAsync(Fixture fixture)
     {
         using Agent agent = fixture.OpenOffline("agent");
-        var label = new CheckoutOptions { ProductId = "TEST", SoftwareVersion = "1", VendorRoot = "any", Label = "a\0b" };
+        var label = new CheckoutOptions
+        {
+            ProductId = "TEST",
+            SoftwareVersion = "1",
+            VendorRoot = "any",
+            Label = "a\0b",
+        };
         (string Name, Func<Task> Call)[] cases =
         [
             ("token", () => agent.RegisterAsync("cut\0here")),
