@@ -53,7 +53,7 @@ enum Verb {
 const COLUMNS: &[&str] = &["key", "value", "description"];
 
 /// The value itself, or the content of `@FILE`.
-pub(super) fn given(_key: &str, value: String) -> Result<String, CliError> {
+pub(super) fn given(key: &str, value: String) -> Result<String, CliError> {
     let Some(file) = value.strip_prefix('@') else {
         // The server cannot tell a file name from a password or a message.
         if super::files::is_named_by(&value) {
