@@ -65,9 +65,15 @@ impl Sample {
             path = path.replace(&format!("{{{name}}}"), value);
         }
         let body = match (method, pattern.rsplit('/').next().unwrap()) {
-            ("put", _) if pattern.contains("/receivers/") => json!({ "url": channel }),
+            ("put", _) if pattern.contains("/receivers/") => json!({ "url": channel, "secret": "k".repeat(48) }),
             ("post", "users") => json!({ "name": "bob", "password": "four unrelated words" }),
             ("post", "api-clients") => json!({}),
+            ("post", "labels") => json!({ "license": "ENH", "add": ["voice"] }),
+            ("post", "registration-tokens") => json!({ "virtualAccount": "Lab" }),
+            ("post", "transfer") if pattern.contains("{instance}") => json!({ "virtualAccount": "Lab" }),
+            ("post", "transfer") if !pattern.contains("{va}") => {
+                json!({ "license": "ENH", "from": "Default", "to": "Lab", "quantity": 1 })
+            }
             ("post", "erase") => json!({ "user": "carl" }),
             ("post", "virtual-accounts") => json!({ "name": call["operationId"] }),
             _ => call["requestBody"]["content"]["application/json"]["example"].clone(),
