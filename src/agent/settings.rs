@@ -12,8 +12,8 @@ pub struct Settings {
     pub urls: Vec<String>,
     /// The authorities that may issue the server's TLS certificate: PEM, or fingerprints (`sha256:…`).
     pub tls_ca_pem: Option<String>,
-    /// Required at each start: the vendor root at which the chain of each answer must end. Unless it is [`RootPin::Any`],
-    /// a license needs that vendor's proof.
+    /// Required at each start: the vendor root at which the chain of each answer must end. Unless it is
+    /// [`RootPin::Any`], a license needs that vendor's proof.
     pub root: Option<RootPin>,
     /// HTTP proxy, with its port. Empty: none.
     pub proxy: Option<String>,

@@ -33,8 +33,8 @@ pub(super) struct Connection {
     pub ca: Option<String>,
     #[command(flatten)]
     pub root: RootArgs,
-    /// Accept a license only until the vendor's proof expires. This option is not saved: pass it on every call, together with
-    /// the vendor root.
+    /// Accept a license only until the vendor's proof expires. This option is not saved: pass it on every call,
+    /// together with the vendor root.
     #[arg(long, requires = "RootArgs", help_heading = "Advanced")]
     pub require_proof: bool,
     #[arg(skip)]

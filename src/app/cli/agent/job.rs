@@ -41,7 +41,8 @@ pub(super) struct Args {
     /// an outage may pause the command.
     #[arg(long, value_name = "SECONDS", requires = "command")]
     wait: Option<Option<u64>>,
-    /// What happens to the command if a server denies its seat. An outage only pauses the command, except with `continue`.
+    /// What happens to the command if a server denies its seat. An outage only pauses the command, except with
+    /// `continue`.
     #[arg(long, value_enum, value_name = "ACTION", default_value_t, requires = "command")]
     on_lost: OnLost,
     /// Token from `licraft token create --ephemeral`. With it and without --dir, the command runs as a job.

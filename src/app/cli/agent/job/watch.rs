@@ -79,7 +79,7 @@ impl Args {
                     say("a lease has expired during a suspension; the command is paused until the seats are back");
                     self.wait_limit()
                 }
-                (_, _) if outer_jobs < outer_jobs_before => {
+                _ if outer_jobs < outer_jobs_before => {
                     program.pause()?;
                     say("the outer job has ended; the command is paused until it has its own seats");
                     self.wait_limit()

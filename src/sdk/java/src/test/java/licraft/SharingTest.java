@@ -52,6 +52,7 @@ final class SharingTest {
             expect(Thread.interrupted(), "the interrupt is lost");
             Object builder = loader.loadClass("licraft.Agent").getMethod("builder", Path.class, String.class)
                     .invoke(null, folder, "P");
+            builder.getClass().getMethod("root", String.class).invoke(builder, "any");
             ((AutoCloseable) builder.getClass().getMethod("open").invoke(builder)).close();
             expect(isLocked(folder.resolve("lock")) && isLocked(folder.resolve("process-0.lock")), "a lock is lost");
         }
