@@ -162,7 +162,7 @@ async fn servers_and_products_continue_after_a_rollover() {
     scene.central.ask(entitlement("BASE", 10)).await;
     let issuer = scene.ledger.state().server_certificate().issuer().map(<[u8]>::to_vec);
     let identity = scene.identity().await;
-    assert_eq!(Some(&identity.chain[1]), issuer.as_ref());
+    assert_eq!(identity.chain.last(), issuer.as_ref());
     port.tls.renew(&identity, &[b"http/1.1"]).unwrap();
     for (agent, what) in [(&mut before, "before"), (&mut after, "after")] {
         works(agent, what).await;

@@ -201,7 +201,8 @@ fn every_kind_of_lost_request_can_be_replayed_after_the_term() {
         let mut shop = subscribed();
         shop.add("B", json!([{"tag": "X", "quantity": 100, "last_day": "2030-01-31"}])).unwrap();
         let copy = shop.dir.path().join("copy");
-        shop.ask(json!({"back-up": {"to": copy}})).unwrap();
+        let backup = central::take_backup(&shop.service, &central::admin::Caller::operator("shop"), "a test").unwrap();
+        central::internals::unpack(backup, &copy).unwrap();
         let events = [
             ("renew", json!({"years": 3})),
             ("change", json!({"quantity": 4, "at_term_end": true})),

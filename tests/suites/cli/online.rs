@@ -603,7 +603,7 @@ fn events_alerts_sync_settings_doctor() {
     assert_eq!(status[0]["status"], "failed");
     assert_eq!(status[0]["lastFailureReason"], "central does not answer");
     let said = table(&node, &["sync", "schedule"]);
-    assert!(said.contains("daily at 02:00 UTC"), "{said}");
+    assert!(said.contains("on Sundays at 02:00 UTC"), "{said}");
     let daily = json(&node, &["sync", "schedule", "--every", "daily", "--at", "03:30"]);
     assert_eq!(daily["schedule"], "daily at 03:30 UTC");
     assert!(daily["next"].is_string(), "{daily}");

@@ -3,7 +3,7 @@
 
 use super::results::{Requests, pinned};
 use super::version_6::Server;
-use fixtures::rig::{authorize, complete, create_token, entitlement, perpetual, register};
+use fixtures::rig::{Rig, authorize, complete, create_token, entitlement, perpetual, register};
 use license::*;
 
 pub fn requests() -> Vec<Requests> {
@@ -30,7 +30,9 @@ fn wrong_time(server: &mut Server) {
 /// What version 12 decides differently for a customer who has set no option.
 fn defaults(version: u64) -> Requests {
     let is_new = version == 12;
-    let mut server = Server::after(pinned(9).pop().unwrap());
+    let mut rig = Rig::initialized();
+    rig.active_account("Site", Vec::new());
+    let mut server = Server::after(rig.past.into_iter().map(|(at, request)| (Millis(at), request)).collect());
     server.run(Command::UseDataVersion { version });
     let account = server.state.accounts().next().unwrap();
     assert_eq!(account.sync.scheduled_since, Millis(0), "nobody has chosen a schedule");
