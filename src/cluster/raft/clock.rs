@@ -149,7 +149,7 @@ impl Stamper {
         let has_recovered = state.now() < stamp.at && state.seat_recovery_end() == Some(stamp.at);
         let is_behind = state.has_confirmed_time() && stamp.wall.plus(CLOCK_JUMP) < stamp.at;
         has_recovered
-            || (stamp.wall.0 > stamp.at.0.saturating_add(CLOCK_JUMP)) != doubted
+            || (stamp.wall > state.time_of(stamp).plus(CLOCK_JUMP)) != doubted
             || is_behind != (state.meta().clock_behind > 0)
     }
 }

@@ -237,6 +237,7 @@ fn a_product_works_again_after_a_wrong_clock_and_after_a_reinstall() {
     assert!(has_term(&site));
     std::fs::write(site.home(PRIMARY).join("phrase"), "a passphrase that is long enough").unwrap();
     site.run(PRIMARY, "licraft backup save right.backup --passphrase-file phrase");
+    site.run(PRIMARY, "licraft sync schedule --every off");
 
     site.kill(node);
     std::fs::write(site.home(PRIMARY).join("clock"), (200 * 86_400_000_u64).to_string()).unwrap();
@@ -250,10 +251,18 @@ fn a_product_works_again_after_a_wrong_clock_and_after_a_reinstall() {
         assert_eq!(String::from_utf8_lossy(&verified.stderr).contains("stands still"), is_ahead, "{verified:?}");
     }
 
+    site.run(PRIMARY, "licraft sync schedule --every daily");
     site.kill(node);
     node = site.start_node(PRIMARY);
     testkit::wait::until("the paid license is back, without a command", || has_term(&site));
     works(&mut site, &connection);
+
+    site.kill(node);
+    node = site.start_node_with(PRIMARY, "LICRAFT_TEST_CLOCK=clock");
+    testkit::wait::until("central refutes the clock", || {
+        site.run(PRIMARY, "licraft alert list").contains("clock accept")
+    });
+    testkit::wait::until("the license works before the clock is corrected", || has_term(&site));
 
     site.kill(node);
     site.run(PRIMARY, "mv /var/lib/licraft /var/lib/licraft.lost");

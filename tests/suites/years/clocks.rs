@@ -4,7 +4,7 @@ use super::rig::{Product, Rig, counts, purchase};
 use super::{DAY, HOUR};
 use agent::Call;
 use central::admin::{Grace, NewLine, PolicyChange};
-use license::{Command, Millis, Outcome, OverUse, RecordKey};
+use license::{AlertKind, Command, Millis, Outcome, OverUse, RecordKey};
 use std::assert_matches;
 
 const TERM: u64 = 60 * DAY;
@@ -48,7 +48,23 @@ impl Rig {
 
 #[test]
 fn products_that_have_met_the_wrong_time_work_again() {
-    let cures: [fn(&Rig); 2] = [Rig::synchronize, |rig| assert_eq!(rig.accept_clock(), Outcome::Done)];
+    let cures: [fn(&mut Rig); 3] = [
+        |rig| {
+            rig.correct_clock();
+            rig.synchronize();
+        },
+        |rig| {
+            rig.correct_clock();
+            assert_eq!(rig.accept_clock(), Outcome::Done);
+        },
+        |rig| {
+            rig.synchronize();
+            rig.go_to(rig.now() + HOUR / 2);
+            assert_eq!((rig.state().now().0, rig.purchased("CAD")), (rig.now(), 2), "with a clock that is still wrong");
+            assert!(rig.state().alerts().any(|alert| alert.key.kind == AlertKind::ClockSkew));
+            rig.correct_clock();
+        },
+    ];
     for (error, cure) in [3 * HOUR, 10 * DAY, 300 * DAY].into_iter().flat_map(|error| cures.map(|cure| (error, cure))) {
         let mut rig = site();
         let mut running = rig.install(0, &[]);
@@ -60,10 +76,8 @@ fn products_that_have_met_the_wrong_time_work_again() {
         assert_eq!(rig.gets(&mut running, "CAD"), error < TERM, "it may have been a real outage");
         let mut new = rig.install(0, &[]);
         assert_eq!(rig.gets(&mut new, "CAD"), error < TERM);
-        rig.synchronize();
 
-        rig.correct_clock();
-        cure(&rig);
+        cure(&mut rig);
         assert_eq!(rig.state().now().0, rig.now());
         assert!(rig.gets(&mut running, "CAD") && rig.gets(&mut new, "CAD"), "after an error of {error} ms");
         assert_eq!(rig.in_use(0, "SEAT"), 1, "the borrowed seat");
@@ -107,7 +121,6 @@ fn nothing_is_deleted_on_an_unconfirmed_time_and_no_date_of_it_stays() {
     rig.call(&mut products[1], Call::Request(Vec::new())).unwrap();
     assert!(rig.gets(&mut products[3], "BASE"));
     rig.ledger.must(Command::RemoveInstance { instance: products[0].id });
-    rig.synchronize();
     let wrong = rig.ledger.now().0 - HOUR..rig.ledger.now().0 + 40 * DAY;
     rig.correct_clock();
     rig.synchronize();

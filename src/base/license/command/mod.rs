@@ -701,7 +701,8 @@ pub enum Command {
         command: Box<Command>,
     },
     /// Central has signed `time` in its response to a request from the state time `requested`. This confirms the state
-    /// time up to `time`. If the state time is ahead of a wall clock that agrees with central, it is set back.
+    /// time up to `time`. A state time that is too far ahead is set back: to a wall clock that agrees with central, or
+    /// else by the time that is not confirmed.
     ConfirmTime {
         time: Millis,
         requested: Millis,

@@ -67,10 +67,19 @@ impl State {
     }
 
     /// The state time for a command with this stamp.
-    fn time_of(&self, stamp: Stamp) -> Millis {
-        // The command was on its way while the time was set back, so its stamp still has the wrong time.
-        let is_outdated = self.has_confirmed_time() && stamp.at > stamp.wall.max(self.meta.now).plus(CLOCK_JUMP);
-        self.meta.now.max(if is_outdated { stamp.wall } else { stamp.at })
+    #[must_use]
+    pub fn time_of(&self, stamp: Stamp) -> Millis {
+        let skips_time = self.has_confirmed_time() && stamp.at > self.meta.now.plus(CLOCK_JUMP);
+        let time = if !skips_time {
+            stamp.at
+        } else if stamp.at > stamp.wall.plus(CLOCK_JUMP) {
+            // The command was on its way while the time was set back.
+            stamp.wall
+        } else {
+            // The leader goes on trusting a clock that central has refuted.
+            Millis(stamp.at.0.saturating_sub(self.meta.refuted))
+        };
+        time.max(self.meta.now)
     }
 
     /// Records the batch (term, node, number) of the next commands. Returns false and changes nothing if it does not

@@ -63,6 +63,8 @@ pub struct Meta {
     pub unconfirmed: u64,
     /// How far the leader's wall clock is behind the state time, if by more than [`crate::CLOCK_JUMP`]. Otherwise 0.
     pub clock_behind: u64,
+    /// How far central has found the leader's clock to be ahead. 0 once the clock is no longer in doubt.
+    pub refuted: u64,
 }
 
 /// How far instances were marked as failed to connect or to renew, in the order of their days.

@@ -83,7 +83,7 @@ impl Apply<'_> {
         if wall.plus(CLOCK_JUMP) < confirmed {
             let message = format!(
                 "The time cannot go back to {}, because {} is confirmed. If the clock is behind, correct it. \
-                 Otherwise, synchronize with central.",
+                 Otherwise, synchronize with central, if necessary with `licraft sync export-request`.",
                 wall.day(),
                 confirmed.day()
             );
@@ -100,6 +100,11 @@ impl Apply<'_> {
         let latest = time.plus(self.now.0.saturating_sub(requested.0));
         // One vendor's central must not prolong the licenses of another.
         let overrules = !self.state.has_several_vendors() && latest < self.state.meta.confirmed();
+        let possible = latest.max(self.state.meta.confirmed());
+        if self.state.meta.deviating_clock().is_none() && possible.plus(CLOCK_JUMP) < self.now {
+            self.refute_clock(possible, time);
+            return Ok(Outcome::Done);
+        }
         let earliest_clock = if overrules { latest } else { self.state.meta.confirmed() };
         let clock = self.state.meta.deviating_clock();
         let right_clock = clock.filter(|wall| *wall < self.now && wall.plus(CLOCK_JUMP) >= earliest_clock.max(time));
@@ -110,6 +115,16 @@ impl Apply<'_> {
             self.rewind(wall);
         }
         Ok(Outcome::Done)
+    }
+
+    /// The clock is still ahead. The state goes on from the latest `possible` time, as after a jump.
+    fn refute_clock(&mut self, possible: Millis, central: Millis) {
+        let error = self.now.0 - possible.0;
+        self.state.meta.unconfirmed = possible.0.saturating_sub(self.state.meta.confirmed().max(central).0);
+        self.rewind(possible);
+        self.state.meta.refuted = error;
+        self.state.meta.clock_ahead = error;
+        self.doubt_clock(true);
     }
 
     fn doubt_clock(&mut self, new: bool) {
@@ -126,6 +141,7 @@ impl Apply<'_> {
             self.state.meta.note_absence(self.before);
             self.state.meta.resumed_at = self.now;
         }
+        self.state.meta.refuted = 0;
         self.drop_alert(&about_clock());
         self.inform(None, EventValues::ClockSettled { is_accepted });
     }
