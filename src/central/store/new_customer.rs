@@ -13,6 +13,15 @@ pub fn create_account(
     change: &mut Change,
 ) -> Result<String> {
     check_account_name("smart account", smart_account)?;
+    let known = snapshot.names(&["virtual-account", smart_account])?;
+    let total = known.len() + virtual_accounts.iter().filter(|name| !known.contains(name)).count();
+    if total > VirtualAccount::MAX {
+        let message = format!(
+            "a customer can have at most {} virtual accounts, and this one would have {total}",
+            VirtualAccount::MAX
+        );
+        return Err(refused(RefusalReason::Invalid, message));
+    }
     let mut made = Vec::new();
     if snapshot.get::<SmartAccount>(&SmartAccount::key(smart_account))?.is_none() {
         check_distinct("smart account", smart_account, look_alikes(snapshot, smart_account)?)?;

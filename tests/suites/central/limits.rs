@@ -88,3 +88,14 @@ async fn a_limited_server_synchronizes_and_registers_when_it_tries_again() {
     }
     assert_eq!(scene.central.servers().await.len(), 2);
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn one_request_cannot_exceed_the_virtual_accounts_of_a_customer() {
+    let scene = Scene::new().await;
+    let create = |count| Request::CreateAccount {
+        smart_account: "Large".into(),
+        virtual_accounts: (0..count).map(|number| format!("Site {number}")).collect(),
+    };
+    scene.central.refused(create(1_001)).await;
+    scene.central.ask(create(2)).await;
+}
