@@ -37,7 +37,11 @@ impl RootPin {
             _ if text.contains("-----BEGIN") => {
                 Ok(Self::Certificate(certificates_from_pem(text.as_bytes())?.pop().unwrap_or_default()))
             }
-            _ => Self::from_fingerprint(text),
+            _ => input::typed::fingerprint(text).map(Self::Fingerprint).ok_or_else(|| {
+                let why =
+                    "expected the text of vendor-root.pem, its SHA-256 fingerprint or \"any\", not the name of a file";
+                AgentError::invalid("the vendor root", why)
+            }),
         }
     }
 

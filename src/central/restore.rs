@@ -25,6 +25,8 @@ pub struct BackupSummary {
     pub orders: u64,
     pub servers: u64,
     pub has_root_key: bool,
+    /// An earlier release has written it.
+    pub has_older_format: bool,
 }
 
 /// Checks that this version can read the backup, and that it has the keys with which central signs.
@@ -41,6 +43,7 @@ pub fn check_backup(backup: &CentralBackup) -> Result<BackupSummary> {
         backup.records.iter().filter(|(key, _)| key.starts_with(&prefix)).count() as u64
     };
     Ok(BackupSummary {
+        has_older_format: header.format < Meta::FORMAT,
         vendor: header.name,
         fingerprint: ca::fingerprint(roots.first().ok_or_else(|| refusal("it lacks the vendor root"))?),
         customers: count("smart-account"),
@@ -71,9 +74,8 @@ pub fn read_copy(dir: &Path) -> Result<CentralBackup> {
 /// As [`Service::create`] and [`Service::open`].
 pub fn restore_backup(backup: CentralBackup, dir: &Path, clock: Clock) -> Result<BackupSummary> {
     let summary = check_backup(&backup)?;
-    let is_older = header(&backup)?.format < Meta::FORMAT;
     unpack(backup, dir)?;
-    if is_older {
+    if summary.has_older_format {
         crate::open::complete_directory(dir)?;
     } else {
         Service::open(dir, clock)?;

@@ -30,9 +30,9 @@ impl BackupReach {
                     saved.at.day()
                 )),
                 _ => Self::Nowhere(format!(
-                    "No backup leaves {here}: the local copies are on the same disk as the data. For daily backups \
-                     that you can copy elsewhere, run `licraft settings set backup-passphrase @FILE`, then `licraft \
-                     settings set backup-folder /var/backups/licraft`."
+                    "No backup leaves {here}: the local copies are on the same disk as the data. To turn on daily \
+                     backups, which you can copy elsewhere, run `licraft settings set` for backup-passphrase and \
+                     backup-folder."
                 )),
             };
         }

@@ -155,7 +155,7 @@ fn a_file_name_without_an_at_sign_gets_a_suggestion() {
     }
     let path = file(&node, "secret", "correct horse battery");
     let set = node.run(&["settings", "set", "backup-passphrase", &path]);
-    assert!(stderr(&set.success()).contains(&format!("@{path}")));
+    assert!(stderr(&set.code(2)).contains(&format!("@{path}")));
 }
 
 #[test]

@@ -92,7 +92,7 @@ pub(super) fn all_granted(status: &Status) -> Result<(), CliError> {
     let (causes, why): (Vec<_>, Vec<_>) = refused.chain(void).unzip();
     let hint = match causes.first().copied() {
         None => return Ok(()),
-        Some("user-missing") => "add --user NAME",
+        Some("user-missing") => "add --user NAME, or stop hiding the user with LICRAFT_PRIVATE or --no-login-name",
         Some("not-enough-licenses" | "seats-recovering" | "user-capped") => {
             "`licraft agent run` retries until they are granted"
         }

@@ -37,15 +37,24 @@ pub struct Args {
     vendor_root: Option<PathBuf>,
 }
 
+const ROLLBACK: &str =
+    "The data has an older format. To roll back, install the release that has written it before step 1.\n";
+
 enum Source {
     Backup(CentralBackup),
     RootKey(Box<Authority>),
 }
 
 pub fn run(dir: &Path, args: &Args, format: Format) -> Result<(), CliError> {
+    let mut rollback = "";
     let (restored, missing) = match read(args)? {
         Source::Backup(backup) => (
-            central::restore_backup(backup, dir, wall_clock()).map(|restored| restored.fingerprint),
+            central::restore_backup(backup, dir, wall_clock()).map(|restored| {
+                if restored.has_older_format {
+                    rollback = ROLLBACK;
+                }
+                restored.fingerprint
+            }),
             "Enter the sales and revocations since the backup, or let the billing system replay them.",
         ),
         Source::RootKey(root) => (
@@ -60,7 +69,7 @@ pub fn run(dir: &Path, args: &Args, format: Format) -> Result<(), CliError> {
         option = format!(" --dir {}", input::shell::word(dir.to_string_lossy()));
     }
     let message = format!(
-        "Central is restored in {}.\nVendor root fingerprint: {fingerprint}\n{root_key}\
+        "Central is restored in {}.\nVendor root fingerprint: {fingerprint}\n{root_key}{rollback}\
          1. Run `licraft central start --host HOST{option}` with its old host name, and point that name at this host.\n\
          2. {missing}\n\
          3. Run `licraft central server resume{option}`. Until then, servers keep the licenses that they have.",

@@ -1,6 +1,7 @@
 //! `licraft central root-key`, and the place of a new root key. Commands handle that file, because the service must not.
 
 use super::super::backup::unusable;
+use super::super::console::errln;
 use super::super::error::CliError;
 use super::super::files;
 use super::super::output::Format;
@@ -68,6 +69,15 @@ pub fn create_central(dir: &Path, name: &str, root_key: Option<&Path>) -> Result
     // Without a place outside, central starts anyway, and warns until the key is moved.
     let file = root_key.map(Path::to_owned).or_else(|| place_beside(dir)).unwrap_or_else(|| Keys::root_key_file(dir));
     let service = Service::create(dir, name, Some(&file), &caller(), machine::wall_clock()).map_err(|e| failed(&e))?;
+    let first = file.with_file_name(format!("{}-root-key.pem", dir.file_name().unwrap_or_default().display()));
+    if first != file && first.exists() {
+        errln!(
+            "Warning: {} belongs to an earlier central, and its products do not trust this new one. To continue that \
+             central, delete {} and run `licraft central restore`.",
+            first.display(),
+            dir.display()
+        );
+    }
     Ok((service, file))
 }
 
@@ -93,7 +103,7 @@ fn is_same_disk(one: &Path, other: &Path) -> bool {
 
 async fn move_out(dir: &Path, file: Option<PathBuf>) -> Result<Reply, CliError> {
     if !Keys::root_key_file(dir).exists() {
-        return Ok(Reply::Done(format!("{} has no root key, so nothing was moved.", dir.display())));
+        return Ok(Reply::Done(format!("The root key is already outside {}, so nothing was moved.", dir.display())));
     }
     let to = write_outside(dir, file)?;
     let reply = ask(dir, Request::RootKeyMoved { to: to.to_string_lossy().into_owned() }).await.map_err(|error| {
