@@ -204,7 +204,7 @@ type answer struct {
 	Type, Request  string
 	Time, Number   int64
 	ConfirmedTime  *int64 `json:"confirmed_time"`
-	Status         any // A text in a grant, a number in a refusal.
+	Status         any    // A text in a grant, a number in a refusal.
 	Code, Detail   string
 	Ignored        []string
 	MustUnderstand []string `json:"must_understand"`
