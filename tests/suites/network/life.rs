@@ -23,7 +23,8 @@ impl Site {
         cluster.licensed();
         let order =
             "central entitle --smart-account Corp --virtual-account TEST-1 --license SEAT --name Seat --quantity 9";
-        cluster.central(&[&order.split(' ').collect::<Vec<_>>()[..], &["--lease", LEASE]].concat());
+        cluster
+            .central(&[&order.split(' ').collect::<Vec<_>>()[..], &["--lease", LEASE, "--overage", "allow"]].concat());
         cluster.run(PRIMARY, &["sync", "now", "--account", "TEST-1"]);
         let connection = text(&cluster.json(PRIMARY, &["token", "create", "--no-expiry"]), "connection");
         assert!(connection.contains(&format!("@{FIRST}/")), "{connection}");
