@@ -13,6 +13,7 @@ pub(super) const RULES: &[Rule] = &[
     rule("clock.years", clock_years, "The clock can be ten years off."),
     rule("clock.stopped", clock_stopped, "A clock that has stood still does not stop a newer TLS certificate."),
     rule("clock.newest", clock_newest, "An answer with an older time does not bring an expired certificate back."),
+    rule("clock.unconfirmed", clock_unconfirmed, "The server can take back a time that was not confirmed."),
     rule("clock.token", clock_token, "The token goes to no server whose certificate is invalid at the signed time."),
     rule("clock.seen", clock_seen, "A clock that is set back does not undo an end that the product has seen."),
     rule("renewal.contact", renewal_contact, "The agent calls at next_contact, and not before."),
@@ -134,6 +135,22 @@ fn clock_newest(run: &mut Run) -> Result<()> {
     run.start("request BASE=2")?;
     ensure!(run.next()?.is_err(), "a request went to this server");
     Ok(())
+}
+
+fn clock_unconfirmed(run: &mut Run) -> Result<()> {
+    run.register()?;
+    let now = machine::now();
+    let sent = run.sends("request BASE=1", "authorize")?;
+    run.serve_changed(sent, |answer| {
+        answer["time"] = now.plus(20 * DAY).0.into();
+        answer["confirmed_time"] = now.0.into();
+    })?;
+    run.ends("ok")?;
+    run.kill();
+    let short = pki::ca::Leaf { not_after: now.plus(DAY), ..leaf(Purpose::Server, &HOSTS, now) };
+    run.ports[0].tls.renew(&identity(&run.tls_ca, &short)?, &[])?;
+    run.ok("request BASE=2")?;
+    run.both_have("BASE", 2)
 }
 
 /// Each certificate is good enough for the `time` request, whose connection the agent may want to keep.
