@@ -288,7 +288,11 @@ async fn a_new_root_key_is_outside_the_directory_and_central_alerts_until_it_has
 
     // A new central in the same place leaves the old key alone.
     lose(&mut central).await;
-    assert_ne!(json_of(&central, "init --name Vendor")["vendorRootKey"], key);
+    let said = run(&central, "init --name Vendor");
+    assert!(
+        said.contains("central-root-key-2.pem") && said.contains(&format!("{key} belongs to an earlier")),
+        "{said}"
+    );
     assert_eq!(std::fs::read(key).unwrap(), std::fs::read(beside).unwrap());
 }
 
