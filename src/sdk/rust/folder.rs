@@ -171,7 +171,8 @@ impl Folder {
 
     /// Replaces the state safely: it writes a new file, syncs it to disk, and then renames it.
     pub(super) fn save(&self, state: &[u8]) -> Result<(), String> {
-        let (new, path) = (self.path.join(NEW_STATE), self.path.join(STATE));
+        let new = self.path.join(NEW_STATE);
+        let path = self.path.join(STATE);
         let replace = || {
             optional(system::remove(&new))?;
             write_new(&new, state)?;
