@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::sync::watch;
 use tokio_util::task::AbortOnDropHandle;
-use upstream::{Asked, SyncService, Upstream, UpstreamError, VendorRoot};
+use upstream::{Asked, Locks, SyncService, Upstream, UpstreamError, VendorRoot};
 
 /// The vendor root (PEM), the proxy, its encrypted login, [`Outgoing::SETTINGS`], and central's encrypted login.
 type Way = (String, String, Option<Sealed>, [Option<String>; 2], Option<Sealed>);
@@ -24,13 +24,13 @@ pub struct UpstreamKeeper {
     sealer: Sealer,
     clock: Clock,
     current: Mutex<BTreeMap<VendorId, (Way, Arc<Upstream>)>>,
-    certificate_lock: Arc<tokio::sync::Mutex<()>>,
+    locks: Arc<Locks>,
 }
 
 impl UpstreamKeeper {
     #[must_use]
     pub fn new(ledger: Arc<dyn Ledger>, sealer: Sealer, clock: Clock) -> Self {
-        Self { ledger, sealer, clock, current: Mutex::default(), certificate_lock: Arc::default() }
+        Self { ledger, sealer, clock, current: Mutex::default(), locks: Arc::default() }
     }
 
     fn of_account(&self, id: AccountId) -> Result<Arc<Upstream>, AdminError> {
@@ -63,7 +63,7 @@ impl UpstreamKeeper {
 
     fn with_root(&self, id: VendorId, root: VendorRoot) -> Result<Arc<Upstream>, AdminError> {
         let upstream = Upstream::new(self.ledger.clone(), self.sealer.clone(), root, self.clock.clone());
-        Ok(Arc::new(upstream.map_err(|error| unusable(&error))?.for_vendor(id, self.certificate_lock.clone())))
+        Ok(Arc::new(upstream.map_err(|error| unusable(&error))?.for_vendor(id, self.locks.clone())))
     }
 
     /// The account that a response names, and the connection that can check it.

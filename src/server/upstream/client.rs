@@ -103,10 +103,16 @@ pub struct Upstream {
     root: VendorRoot,
     link: Link,
     clock: Clock,
+    locks: Arc<Locks>,
+}
+
+/// The locks that all connections of a server share. A connection that a new setting has replaced may still be in use.
+#[derive(Default)]
+pub struct Locks {
     /// One exchange at a time for each account.
-    busy: parking_lot::Mutex<HashMap<AccountId, Arc<tokio::sync::Mutex<()>>>>,
+    accounts: parking_lot::Mutex<HashMap<AccountId, Arc<tokio::sync::Mutex<()>>>>,
     /// One request for a certificate at a time, because a second one would replace the first.
-    wanting: Arc<tokio::sync::Mutex<()>>,
+    certificate: tokio::sync::Mutex<()>,
 }
 
 impl std::fmt::Debug for Upstream {
@@ -122,22 +128,13 @@ impl Upstream {
     /// When the vendor root cannot be trusted for TLS, or the proxy or its login cannot be used.
     pub fn new(ledger: Arc<dyn Ledger>, sealer: Sealer, root: VendorRoot, clock: Clock) -> Result<Self> {
         let link = Link::new(&root, ledger.state().settings(), &sealer)?;
-        Ok(Self {
-            ledger,
-            sealer,
-            vendor: VendorId::FIRST,
-            root,
-            link,
-            clock,
-            busy: parking_lot::Mutex::default(),
-            wanting: Default::default(),
-        })
+        Ok(Self { ledger, sealer, vendor: VendorId::FIRST, root, link, clock, locks: Arc::default() })
     }
 
-    /// For any vendor. All connections of a server must have the same `certificate_lock`.
+    /// For any vendor.
     #[must_use]
-    pub fn for_vendor(self, vendor: VendorId, certificate_lock: Arc<tokio::sync::Mutex<()>>) -> Self {
-        Self { vendor, wanting: certificate_lock, ..self }
+    pub fn for_vendor(self, vendor: VendorId, locks: Arc<Locks>) -> Self {
+        Self { vendor, locks, ..self }
     }
 
     #[must_use]
@@ -315,7 +312,7 @@ impl Upstream {
     /// # Errors
     /// When no key can be created, or the cluster does not accept the command.
     pub async fn want_certificate(&self) -> Result<()> {
-        let _one_at_a_time = self.wanting.lock().await;
+        let _one_at_a_time = self.locks.certificate.lock().await;
         let state = self.ledger.state();
         let names = state.server_names().filter(|names| state.server_certificate().lacks(names, self.now()));
         let Some(names) = names else { return Ok(()) };
@@ -389,7 +386,7 @@ impl Upstream {
     }
 
     fn turn(&self, id: AccountId) -> Arc<tokio::sync::Mutex<()>> {
-        self.busy.lock().entry(id).or_default().clone()
+        self.locks.accounts.lock().entry(id).or_default().clone()
     }
 
     /// Commits a command once, even if it must be repeated because the outcome is unknown. The request id

@@ -12,7 +12,7 @@ pub mod schedule;
 mod scheduler;
 mod vendor_root;
 
-pub use client::{Asked, Synchronized, Upstream, UpstreamError};
+pub use client::{Asked, Locks, Synchronized, Upstream, UpstreamError};
 pub use deadlines::Deadlines;
 pub use later_changes::LaterChange;
 pub use link::LinkError;
