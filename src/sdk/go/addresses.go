@@ -1,7 +1,8 @@
 package licraft
 
 // The addresses of the server: those that the operator gave, those that the server has named, and which one is next.
-// The operator's addresses are never dropped. They are the way back when all learned ones have changed.
+// The operator's addresses are the way back when all learned ones have changed. So they are dropped only for those of
+// another cluster.
 
 import (
 	"errors"
@@ -15,12 +16,13 @@ const (
 	passOverOldData = 5 * second
 )
 
-var errOldData = errors.New("it has older data than another node of this server")
+var errOldData = errors.New("it is a copy of this server, with other data")
 
 // whereabouts are the fields of a response that say where the server is.
 type whereabouts struct {
 	Addresses  []string // Each as HOST or HOST:PORT.
 	Generation int64    // Grows when the nodes of the cluster change.
+	Cluster    string   // Tells a server from one that was restored from its backup, which has the same CA.
 }
 
 // learnedAddresses is what the responses have said about the server with the URLs in Given and one of the CAs.
@@ -28,7 +30,12 @@ type learnedAddresses struct {
 	Given, URLs []string
 	CAs         []fingerprint
 	Generation  int64
+	Cluster     string `json:",omitempty"`
 	LastUsed    string // A new process starts there.
+}
+
+func (l learnedAddresses) isOtherCluster(response whereabouts) bool {
+	return l.Cluster != "" && response.Cluster != "" && l.Cluster != response.Cluster
 }
 
 // search is the search for an address that serves. It ends with a trusted response.
@@ -36,7 +43,8 @@ type search struct {
 	current    string
 	tried      []string // The URLs that have failed in this pass through all of them.
 	hints      []string // From a node that does not serve. They are not signed, so they are not stored.
-	isRepeated bool     // This is not the first pass.
+	mismatches int      // How many addresses in a row do not fit the settings.
+	refusal    error    // An unsigned error that ends the round, unless another address serves in this pass.
 	oldDataAt  *int64   // The uptime of the first response with older data.
 }
 
@@ -56,6 +64,24 @@ func urlsOf(addresses []string) (urls []string) {
 func contains(list []string, wanted string) bool {
 	for _, each := range list {
 		if each == wanted {
+			return true
+		}
+	}
+	return false
+}
+
+func containsAll(list, wanted []string) bool {
+	for _, each := range wanted {
+		if !contains(list, each) {
+			return false
+		}
+	}
+	return true
+}
+
+func containsAny(list, wanted []string) bool {
+	for _, each := range wanted {
+		if contains(list, each) {
 			return true
 		}
 	}
@@ -86,11 +112,11 @@ func (trusted anchors) hasAny(fingerprints []fingerprint) bool {
 // learned is empty if the operator has named another server since.
 func (a *Agent) learned() learnedAddresses {
 	stored := a.state.Addresses
-	if stored == nil || len(stored.Given) == 0 || !a.ca.hasAny(stored.CAs) || len(union(a.givenURLs, stored.Given)) > len(a.givenURLs) {
+	if stored == nil || len(stored.Given) == 0 || !a.ca.hasAny(stored.CAs) || !containsAll(a.givenURLs, stored.Given) {
 		return learnedAddresses{}
 	}
 	learned := *stored
-	if stored.Given[0] != a.givenURLs[0] {
+	if !contains(stored.Given, a.givenURLs[0]) {
 		learned.LastUsed = ""
 	}
 	return learned
@@ -109,7 +135,7 @@ func (a *Agent) urls() []string {
 	if first == "" {
 		first = a.givenURLs[0]
 	}
-	return union([]string{first}, a.search.hints, learned.URLs, a.givenURLs, a.formerURLs(), a.spareURLs)
+	return union([]string{first}, a.search.hints, learned.URLs, a.offeredURLs, a.givenURLs, a.formerURLs(), a.spareURLs)
 }
 
 // formerURLs were learned with another CA. A rotation of the keys changes the CA in the connection string, so they may
@@ -130,15 +156,25 @@ func (a *Agent) nextURL() bool {
 			return true
 		}
 	}
-	a.search.current, a.search.tried, a.search.isRepeated = "", nil, true
+	a.search.current, a.search.tried = "", nil
 	return false
 }
 
-// passesOver says whether to try the other addresses first, because the response comes from an old copy of the server.
+func (a *Agent) isFromCopy(response whereabouts) bool {
+	learned := a.learned()
+	if !learned.isOtherCluster(response) {
+		return response.Generation < learned.Generation
+	}
+	// At these addresses, the operator has named that cluster, or it has taken the place of the known one.
+	return !contains(union(a.offeredURLs, learned.URLs, []string{learned.LastUsed}), a.server.url)
+}
+
+// passesOver says whether to try the other addresses first, because the response comes from a copy of the server.
 func (a *Agent) passesOver(response whereabouts) bool {
-	if response.Generation >= a.learned().Generation || len(a.urls()) < 2 {
+	if !a.isFromCopy(response) || len(a.urls()) < 2 {
 		return false
 	}
+	a.waitForServerAtLeast(2 * passOverOldData)
 	a.tick()
 	if a.search.oldDataAt == nil {
 		now := a.uptime
@@ -147,15 +183,39 @@ func (a *Agent) passesOver(response whereabouts) bool {
 	return a.uptime-*a.search.oldDataAt < least(passOverOldData, a.config.Timeout.Milliseconds()/2)
 }
 
+// acceptOffer makes the offered URLs the operator's, after one of them has responded.
+func (a *Agent) acceptOffer(replaces bool) {
+	if replaces {
+		a.givenURLs = nil
+	}
+	a.givenURLs = union(a.offeredURLs, a.givenURLs)
+	a.offeredURLs = nil
+}
+
 // learnAddresses takes the fields of a trusted response, and returns whether the state has changed.
 func (a *Agent) learnAddresses(response whereabouts) bool {
-	urls := urlsOf(response.Addresses)
-	if urls == nil {
-		urls = a.learned().URLs
+	learned := a.learned()
+	isOffered := contains(a.offeredURLs, a.server.url)
+	if isOffered {
+		// Another process with the same string may have moved the product already.
+		hasMoved := a.state.Addresses != nil && containsAll(a.offeredURLs, a.state.Addresses.Given)
+		replaces := hasMoved || learned.isOtherCluster(response)
+		a.acceptOffer(replaces)
+		if replaces {
+			learned.URLs = nil
+		}
 	}
-	cas := anchorsOf(append(a.ca.fingerprints(), a.trustedCAs().fingerprints()...)).fingerprints()
-	learned := &learnedAddresses{Given: a.givenURLs, URLs: urls, CAs: cas, Generation: response.Generation, LastUsed: a.server.url}
-	hasChanged := !reflect.DeepEqual(learned, a.state.Addresses)
-	a.state.Addresses, a.search = learned, search{}
+	if named := urlsOf(response.Addresses); named != nil {
+		learned.URLs = named
+	}
+	if response.Cluster != "" {
+		learned.Cluster = response.Cluster
+	}
+	learned.Given = a.givenURLs
+	learned.CAs = anchorsOf(append(a.ca.fingerprints(), a.trustedCAs().fingerprints()...)).fingerprints()
+	learned.Generation = response.Generation
+	learned.LastUsed = a.server.url
+	hasChanged := isOffered || !reflect.DeepEqual(&learned, a.state.Addresses)
+	a.state.Addresses, a.search = &learned, search{}
 	return hasChanged
 }

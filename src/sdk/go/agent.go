@@ -107,7 +107,6 @@ type Agent struct {
 	config     Config
 	ca, root   anchors
 	connection *connection // Nil without a connection string.
-	givenURLs  []string    // Those of the Config, in their usual spelling.
 	spareURLs  []string    // From a string in the environment with another CA. They are tried last, and TLS tells whose they are.
 	proxy      proxyChoice
 	allSkipped error         // Why the environment has none for this product, or nil.
@@ -121,7 +120,8 @@ type Agent struct {
 	stored    []byte             // The state after the last write. A change that is taken back ends here.
 	proven    map[string]*proof  // The proofs that belong to stored.
 	servers   map[string]*server // By URL.
-	server    *server            // That of the last attempt.
+	server    *server            // The winner of the last attempt.
+	kept      *line              // Its connection, or nil.
 	search    search
 	direct    directWay
 	outage    *outage // Nil if the last attempt of any process had a response.
@@ -132,6 +132,10 @@ type Agent struct {
 	seatFiles []seatFile
 	sharing
 	names
+
+	givenURLs    []string      // Those of the Config, in their usual spelling.
+	offeredURLs  []string      // See connection.Offered.
+	responseTime time.Duration // How long the last response took, without the time for which it was held.
 
 	claim           claim
 	idleSince       int64  // The uptime since which the checkout is idle, or 0.
@@ -225,9 +229,7 @@ func newAgent(config Config, isCheckout bool) (*Agent, error) {
 // but other processes release what only this one has requested.
 func (a *Agent) Close() error {
 	return a.exclusively(context.Background(), func() error {
-		for _, s := range a.servers {
-			s.kept.CloseIdleConnections()
-		}
+		a.closeKept()
 		writes := !a.readsOnly()
 		if writes {
 			a.saveWithoutWaiting()

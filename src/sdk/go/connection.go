@@ -22,6 +22,9 @@ var hostAndPort = regexp.MustCompile(`^[-\w.:\[\]]+$`)
 type connection struct {
 	URLs []string
 	CA   string
+	// The URLs of a string that has a known CA, but may be for another cluster. They stay here until one of them has
+	// responded, or another string arrives.
+	Offered []string `json:",omitempty"`
 
 	token     string
 	isForJobs bool
@@ -109,8 +112,9 @@ func (c *Config) storedState() (stored state) {
 }
 
 // chooseConnection returns the connection to use, or nil. The variable may be meant for another product, so it does not
-// move a registered one, or take one online that uses only files. For a checkout, it is the only setting, and always counts.
-// A string for the same cluster adds its addresses to the stored ones.
+// move a registered one to another CA, or take one online that uses only files. For a checkout, it is the only setting,
+// and always counts.
+// A string with a known CA adds its addresses to the stored ones, or offers them if none of them is known.
 func (a *Agent) chooseConnection(needsServer bool) (*connection, error) {
 	var stored state
 	if !a.config.Ephemeral {
@@ -124,9 +128,10 @@ func (a *Agent) chooseConnection(needsServer bool) (*connection, error) {
 	given := found.own
 	a.allSkipped = found.allSkipped
 	switch {
-	case given != nil && stored.isSameCluster(given) && isRegistered && !needsServer:
-		given.URLs = union(stored.Connection.URLs, given.URLs)
-	case given != nil && stored.isSameCluster(given):
+	case given != nil && stored.knowsCA(given) && !containsAny(stored.knownURLs(), given.URLs):
+		given.Offered = given.URLs
+		given.URLs = stored.Connection.URLs
+	case given != nil && stored.knowsCA(given):
 		given.URLs = union(given.URLs, stored.Connection.URLs)
 	case err != nil || !isRegistered || stored.Connection == nil:
 		return given, err
@@ -141,8 +146,16 @@ func (a *Agent) chooseConnection(needsServer bool) (*connection, error) {
 	return given, nil
 }
 
-// isSameCluster says whether the connection has a CA that the product has been given, or has learned.
-func (s *state) isSameCluster(given *connection) bool {
+// knownURLs needs a stored connection.
+func (s *state) knownURLs() []string {
+	if s.Addresses == nil {
+		return s.Connection.URLs
+	}
+	return union(s.Connection.URLs, s.Addresses.URLs)
+}
+
+// knowsCA says whether the connection has a CA that the product has been given, or has learned.
+func (s *state) knowsCA(given *connection) bool {
 	offered, err := parseAnchors(given.CA)
 	if err != nil || s.Connection == nil {
 		return false
@@ -161,6 +174,11 @@ func (a *Agent) connect(needsServer bool) (err error) {
 	}
 	if len(a.config.URLs) == 0 {
 		a.config.URLs = a.connection.URLs
+		a.offeredURLs = a.connection.Offered
+	}
+	// Only a parsed string has a token. An offer that is merely stored has had its turn.
+	if len(a.offeredURLs) > 0 && a.connection.token != "" {
+		a.search = search{current: a.offeredURLs[0], hints: a.offeredURLs}
 	}
 	if a.config.CA == "" {
 		a.config.CA = a.connection.CA

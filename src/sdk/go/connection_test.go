@@ -3,6 +3,7 @@ package licraft
 import (
 	"io"
 	"log"
+	"reflect"
 	"strings"
 	"testing"
 )
@@ -24,7 +25,7 @@ func TestATruncatedConnectionIsRefusedWithoutShowingTheToken(t *testing.T) {
 func TestTheVariableDoesNotMoveARegisteredProduct(t *testing.T) {
 	for _, c := range []struct{ atRegistration, later, url string }{
 		{connectionTo("a.example"), strings.ReplaceAll(connectionTo("b.example"), "abab", "cdcd"), "https://a.example/SmartTransport"},
-		{connectionTo("a.example"), connectionTo("b.example"), "https://a.example/SmartTransport,https://b.example/SmartTransport"},
+		{connectionTo("a.example"), connectionTo("b.example,a.example"), "https://b.example/SmartTransport,https://a.example/SmartTransport"},
 		{connectionTo("a.example"), "", "https://a.example/SmartTransport"},
 		{"", connectionTo("b.example"), ""},
 	} {
@@ -37,6 +38,32 @@ func TestTheVariableDoesNotMoveARegisteredProduct(t *testing.T) {
 		t.Setenv(ConnectionVariable, c.later)
 		if urls := openForTest(t, config).config.URLs; strings.Join(urls, ",") != c.url {
 			t.Errorf("%+v: got %v", c, urls)
+		}
+	}
+}
+
+func TestAnOfferReplacesOnlyTheAddressesOfAnotherCluster(t *testing.T) {
+	for cluster, expected := range map[string][]string{
+		"production": {urlOf("b.example"), urlOf("standby.example"), urlOf("a.example")},
+		"copy":       {urlOf("b.example")},
+	} {
+		config := Config{Folder: t.TempDir(), PID: "P", Root: anyVendor}
+		respond := func(hosts string, response whereabouts) {
+			config.Connection = connectionTo(hosts)
+			a, err := Open(config)
+			must(t, err)
+			a.server, err = a.serverAt(a.urls()[0])
+			must(t, err)
+			if a.server.host != hosts || a.passesOver(response) {
+				t.Fatalf("%s: the response of %s does not count", cluster, hosts)
+			}
+			a.learnAddresses(response)
+			must(t, a.Close())
+		}
+		respond("a.example", whereabouts{Addresses: []string{"standby.example"}, Cluster: "production"})
+		respond("b.example", whereabouts{Cluster: cluster})
+		if urls := openForTest(t, config).urls(); !reflect.DeepEqual(urls, expected) {
+			t.Errorf("%s: got %v", cluster, urls)
 		}
 	}
 }

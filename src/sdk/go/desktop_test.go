@@ -71,7 +71,7 @@ func (lateTimer) Deadline() (time.Time, bool) { return time.Now().Add(-time.Mill
 
 func TestAConnectionAtTheDeadlineCountsAsCutShort(t *testing.T) {
 	ctx := lateTimer{context.Background()}
-	if _, _, err := dial(ctx, "127.0.0.1:1", silence); !errors.Is(err, errSilent) {
+	if _, _, err := dial(ctx, "127.0.0.1:1", usualLimit); !errors.Is(err, errSilent) {
 		t.Errorf("the error is %q", err)
 	}
 	if !hasEnded(ctx) || hasEnded(context.Background()) {

@@ -56,10 +56,7 @@ func (a *Agent) patienceLeft(ctx context.Context) int64 {
 	if !isLimited || a.outage == nil {
 		return never
 	}
-	shortest := shortestOutage
-	if a.outage.hasMetNode {
-		shortest = shortestRound // Another node is about to serve.
-	}
+	shortest := most(shortestOutage, a.outage.shortest)
 	start := limit.startOf(a.outage)
 	allowed := least(limit.ends.Sub(start).Milliseconds(), limit.longestOutage.Milliseconds())
 	return most(0, most(allowed, shortest)-time.Since(start).Milliseconds())

@@ -269,7 +269,7 @@ func understood(name string) bool {
 		"ignored", "instance", "number", "repeated", "account", "virtual_account", "export_controlled", "certificate",
 		"status", "licenses", "authorized", "next_contact", "expires", "enforce_from", "refused", "link", "seat_key",
 		"code", "title", "detail", "acknowledged", "waiting", "next_report", "meters", "place", "tls_ca",
-		"addresses", "generation":
+		"addresses", "generation", "cluster":
 		return true
 	}
 	return false

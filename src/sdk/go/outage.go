@@ -5,6 +5,8 @@ package licraft
 // under way counts, too.
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -25,7 +27,7 @@ type outage struct {
 	ofOthers string   // The failures that another process has published.
 	told     []string // The notices in the log.
 
-	hasMetNode     bool // A node has responded, but it does not serve.
+	shortest       int64 // A node has shown that the service is near, so even a short time limit lasts this long.
 	hasFailedRound bool
 }
 
@@ -57,18 +59,25 @@ func (a *Agent) awaitResponse(delay time.Duration) *outage {
 	return a.outage
 }
 
+// waitForServerAtLeast extends a short time limit for the present outage.
+func (a *Agent) waitForServerAtLeast(ms int64) {
+	o := a.awaitResponse(0)
+	o.shortest = most(o.shortest, ms)
+}
+
 // noteFailure records the result of an attempt. One that was cut short says less than the one before.
-func (a *Agent) noteFailure(why error, wasCutShort bool) {
+func (a *Agent) noteFailure(ctx context.Context, s *server, why error) {
+	wasCutShort := errors.Is(why, errSilent) && (a.patienceLeft(ctx) == 0 || hasEnded(ctx))
 	o := a.awaitResponse(0)
 	for i, earlier := range o.failures {
-		if earlier.address == a.server.address {
+		if earlier.address == s.address {
 			if !wasCutShort {
 				o.failures[i].why = why
 			}
 			return
 		}
 	}
-	o.failures = append(o.failures, addressFailure{a.server.address, why})
+	o.failures = append(o.failures, addressFailure{s.address, why})
 }
 
 // followOutage takes the failures that the last sender has published. They are empty if it had a response.

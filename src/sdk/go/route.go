@@ -15,8 +15,13 @@ import (
 // takeover is the time within which another node takes an address.
 const takeover = 15 * time.Second
 
-// behindFirewall is how long the direct way gets while only the company's proxy has worked.
-const behindFirewall = 50 * time.Millisecond
+const (
+	// A company's firewall drops packets silently. After this time, its proxy can still respond before the user is told of
+	// an outage.
+	beforeProxy = 900 * time.Millisecond
+	// How long the direct way gets while only the company's proxy has worked.
+	behindFirewall = 50 * time.Millisecond
+)
 
 // directWay is what the direct connections have shown.
 type directWay struct {
@@ -34,9 +39,27 @@ func (d *directWay) note(url string, hasConnected bool) {
 	if d.failsSince == nil {
 		d.failsSince = map[string]time.Time{}
 	}
-	if _, isKnown := d.failsSince[url]; !isKnown {
+	if !d.fails(url) {
 		d.failsSince[url] = time.Now()
 	}
+}
+
+func (d *directWay) fails(url string) bool {
+	_, fails := d.failsSince[url]
+	return fails
+}
+
+// limits are the timeouts for a direct connection to a private address, and to a public one, which the company's proxy
+// may reach instead.
+func (d *directWay) limits(url string) (private, public time.Duration) {
+	switch {
+	case d.fails(url) && d.isBlocked:
+		// The proxy has led to a standby. The active node is behind the same firewall.
+		return behindFirewall, behindFirewall
+	case !d.fails(url) && !d.hasConnected:
+		return silence, beforeProxy
+	}
+	return silence, silence
 }
 
 // isPromising tells whether the direct way is still better than a proxy, after it has failed for one of all URLs:
@@ -47,18 +70,18 @@ func (d *directWay) isPromising(url string, all []string) bool {
 		return false
 	}
 	for _, other := range all {
-		if _, otherFails := d.failsSince[other]; !otherFails {
+		if !d.fails(other) {
 			return true
 		}
 	}
 	return d.hasConnected && time.Since(since) < takeover
 }
 
-// route opens the connections of a pool. net/http calls it without Agent.mu.
+// route opens a connection to a server. It runs without Agent.mu.
 type route struct {
-	agent  *Agent
-	server *server
-	verify func(tls.ConnectionState) error
+	agent     *Agent
+	server    *server
+	isForTime bool // The check of the TLS chain does not depend on the clock.
 }
 
 func (r route) locked(work func()) {
@@ -67,38 +90,49 @@ func (r route) locked(work func()) {
 	work()
 }
 
+func (r route) open(ctx context.Context) (*line, error) {
+	conn, err := r.connect(ctx, r.server.endpoint)
+	if err != nil {
+		return nil, err
+	}
+	return newLine(r.server, conn), nil
+}
+
+// isCalledOff tells whether the connection is no longer needed. Its failure then says nothing about the way.
+func isCalledOff(ctx context.Context) bool { return errors.Is(ctx.Err(), context.Canceled) }
+
 func (r route) connect(ctx context.Context, address string) (*tls.Conn, error) {
 	s := r.server
 	if s.proxy != nil {
 		return r.connectThrough(ctx, s.proxy, address)
 	}
 	if proxy := s.fallback.Load(); proxy != nil {
-		if conn, err := r.connectThrough(ctx, proxy, address); err == nil {
-			return conn, nil
+		if conn, err := r.connectThrough(ctx, proxy, address); err == nil || isCalledOff(ctx) {
+			return conn, err
 		}
 		// The laptop may have left the office, so the direct way comes first again.
 		s.fallback.Store(nil)
 	}
 	conn, resolved, err := r.connectDirectly(ctx, address)
 	// An operator who has set LICRAFT_PROXY has exempted this host on purpose.
-	if err == nil || errors.Is(err, errDates) || r.agent.proxy.address != nil {
+	if err == nil || errors.Is(err, errDates) || r.agent.proxy.address != nil || isCalledOff(ctx) {
 		return conn, err
 	}
 	return r.fallBack(ctx, address, isPublic(s.host, resolved), err)
 }
 
 func (r route) connectDirectly(ctx context.Context, address string) (*tls.Conn, []netip.Addr, error) {
-	limit := silence
-	if r.server.hasOthers.Load() {
-		limit = firstTry
-	}
-	r.locked(func() {
-		// The proxy has led to a standby. The active node is behind the same firewall.
-		if _, hasFailed := r.agent.direct.failsSince[r.server.url]; hasFailed && r.agent.direct.isBlocked {
-			limit = behindFirewall
+	var private, public time.Duration
+	r.locked(func() { private, public = r.agent.direct.limits(r.server.url) })
+	link, resolved, err := dial(ctx, address, func(resolved []netip.Addr) time.Duration {
+		if isPublic(r.server.host, resolved) {
+			return public
 		}
+		return private
 	})
-	link, resolved, err := dial(ctx, address, limit)
+	if err != nil && isCalledOff(ctx) {
+		return nil, resolved, err
+	}
 	r.locked(func() { r.agent.direct.note(r.server.url, err == nil) })
 	if err != nil {
 		return nil, resolved, err
@@ -125,6 +159,9 @@ func (r route) fallBack(ctx context.Context, address string, isPublic bool, dire
 		return nil, direct
 	}
 	conn, err := r.connectThrough(ctx, proxy, address)
+	if err != nil && isCalledOff(ctx) {
+		return nil, direct
+	}
 	r.locked(func() { a.direct.isBlocked = err == nil && !a.direct.hasConnected })
 	if err == nil {
 		r.server.fallback.Store(proxy)
@@ -154,13 +191,29 @@ func through(proxy *url.URL, err error) error {
 	return fmt.Errorf("through the proxy %s: %w", proxyAddress(proxy), err)
 }
 
+func (r route) verify(connection tls.ConnectionState) error {
+	a := r.agent
+	chain := connection.PeerCertificates
+	var at int64
+	var trusted anchors
+	r.locked(func() {
+		at = a.now()
+		trusted = a.trustedCAs()
+		if r.isForTime {
+			at = most(latestStart(chain), a.state.Newest)
+		}
+	})
+	return trusted.verifyTLS(r.server.host, chain, at)
+}
+
 func (r route) shakeHands(ctx context.Context, link *link) (*tls.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
-	defer cancel()
 	// The usual check knows no fingerprints, so verify takes its place.
 	config := &tls.Config{ServerName: r.server.host, MinVersion: tls.VersionTLS12, InsecureSkipVerify: true, VerifyConnection: r.verify}
 	conn := tls.Client(link, config)
 	err := conn.HandshakeContext(ctx)
+	if err == nil {
+		err = link.endHandshake()
+	}
 	if err == nil {
 		return conn, nil
 	}

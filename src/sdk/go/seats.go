@@ -106,10 +106,11 @@ func (a *Agent) attemptRenewal(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	renewal := posting{body: body}
 	if a.queue.Waits {
-		a.awaitResponse(heldPoll)
+		renewal.held = heldPoll
 	}
-	if body, err = a.post(ctx, body); err != nil {
+	if body, err = a.post(ctx, renewal); err != nil {
 		return err
 	}
 	var ans struct {

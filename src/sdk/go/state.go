@@ -190,7 +190,7 @@ func (a *Agent) save() {
 		a.state.NeverHadHost = false
 	}
 	if len(a.config.URLs) > 0 {
-		a.state.Connection = &connection{URLs: a.config.URLs, CA: a.config.CA}
+		a.state.Connection = &connection{URLs: a.givenURLs, CA: a.config.CA, Offered: a.offeredURLs}
 	}
 	if a.failure = a.remember(); a.failure != nil || a.config.Ephemeral {
 		return

@@ -4,7 +4,6 @@ package licraft
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"io"
 	"net"
@@ -12,15 +11,12 @@ import (
 	"net/netip"
 	"net/url"
 	"os"
-	"sync"
 	"time"
 )
 
 const (
 	attemptTimeout = 10 * time.Second
 	silence        = 2 * time.Second
-	// For the first connection to one of several addresses. A server that is farther away gets silence in the next pass.
-	firstTry = 400 * time.Millisecond
 	// Before its response to CONNECT, a proxy looks up the server and connects to it.
 	tunnelSilence = 4 * time.Second
 	// How long a server holds the renewal of a waiter.
@@ -55,20 +51,21 @@ func hasEnded(ctx context.Context) bool {
 	return ctx.Err() != nil || isSet && !time.Now().Before(deadline)
 }
 
-// link is a TCP connection that limits each read until its first request, and measures the round trip.
+// link is a TCP connection that limits each read until the end of the TLS handshake, and measures the round trip.
 type link struct {
 	net.Conn
 	proxy       *url.URL // Nil for a direct connection.
 	dialedAt    time.Time
 	connectedAt time.Time // The start of the TLS handshake.
 
-	mu        sync.Mutex
 	isReady   bool
 	roundTrip time.Duration
 }
 
+func usualLimit([]netip.Addr) time.Duration { return silence }
+
 // dial also returns the addresses that the name has, even if none of them responds.
-func dial(ctx context.Context, address string, limit time.Duration) (*link, []netip.Addr, error) {
+func dial(ctx context.Context, address string, limit func(resolved []netip.Addr) time.Duration) (*link, []netip.Addr, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	timer := time.AfterFunc(silence, cancel)
@@ -84,7 +81,7 @@ func dial(ctx context.Context, address string, limit time.Duration) (*link, []ne
 			}
 		},
 		// The lookup of a name has a timeout of its own.
-		ConnectStart: func(_, _ string) { timer.Reset(limit) },
+		ConnectStart: func(_, _ string) { timer.Reset(limit(resolved)) },
 	})
 	begun := time.Now()
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
@@ -100,43 +97,20 @@ func dial(ctx context.Context, address string, limit time.Duration) (*link, []ne
 }
 
 func (l *link) Read(buffer []byte) (int, error) {
-	if err := l.limitRead(); err != nil {
-		return 0, err
+	if !l.isReady {
+		if err := l.SetReadDeadline(time.Now().Add(silence)); err != nil {
+			return 0, err
+		}
 	}
 	return l.Conn.Read(buffer)
 }
 
-func (l *link) limitRead() error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.isReady {
-		return nil
-	}
-	return l.SetReadDeadline(time.Now().Add(silence))
-}
-
-// beginRequest returns the timeout for the first byte of the response. The server holds a waiter's renewal for a second,
-// and the round trip comes on top.
-func (l *link) beginRequest() time.Duration {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if !l.isReady {
-		l.isReady = true
-		// Each of the two steps takes at least one round trip. The faster one counts, so that a lost packet does not delay
-		// the next failover.
-		faster := least(l.connectedAt.Sub(l.dialedAt).Milliseconds(), time.Since(l.connectedAt).Milliseconds())
-		l.roundTrip = duration(least(faster, silence.Milliseconds()))
-	}
-	// net/http also reads while the connection is idle.
-	if err := l.SetReadDeadline(time.Time{}); err != nil {
-		return attemptTimeout // The connection is closed. net/http reports that, or opens another.
-	}
-	return silence + l.roundTrip
-}
-
-// onConnection calls got as soon as a request has a connection.
-func onConnection(ctx context.Context, got func(*link)) context.Context {
-	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(info httptrace.GotConnInfo) {
-		got(info.Conn.(*tls.Conn).NetConn().(*link))
-	}})
+// endHandshake lifts the limit, because net/http also reads while the connection is idle.
+func (l *link) endHandshake() error {
+	l.isReady = true
+	// Each of the two steps takes at least one round trip. The faster one counts, so that a lost packet does not delay
+	// the next failover.
+	faster := least(l.connectedAt.Sub(l.dialedAt).Milliseconds(), time.Since(l.connectedAt).Milliseconds())
+	l.roundTrip = duration(least(faster, silence.Milliseconds()))
+	return l.SetReadDeadline(time.Time{})
 }

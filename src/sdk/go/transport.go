@@ -1,41 +1,28 @@
 package licraft
 
 import (
-	"bytes"
 	"context"
 	"crypto/ed25519"
-	"crypto/tls"
 	"crypto/x509"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"net/url"
+	"sort"
 	"strings"
 	"sync/atomic"
 	"time"
 	"unicode"
 )
 
-const maxAnswer = 4 << 20
-
 // server is one address.
 type server struct {
 	url, host string
 	address   string // The host and the port, as the URL has them.
+	endpoint  string // The same with the default port.
 	proxy     *url.URL
 	fallback  atomic.Pointer[url.URL] // The company's proxy, since it has led here when the direct way has not.
-	kept      *pool
-	hasOthers atomic.Bool // Other addresses have not been tried yet, so a connection may not take long.
-}
-
-// pool holds the connection to a server. Agent.mu guards its own fields.
-type pool struct {
-	*http.Transport
-	isForTime bool                // Its check of the TLS chain does not depend on the clock. Only askTime uses such a pool.
-	chain     []*x509.Certificate // The one that was checked in this way.
 }
 
 func parseServer(text string) (*url.URL, error) {
@@ -64,59 +51,53 @@ func (a *Agent) readServers() (err error) {
 		}
 		a.givenURLs = union(a.givenURLs, []string{address.String()})
 	}
-	return nil
-}
-
-// chooseServer sets the server of the next attempt.
-func (a *Agent) chooseServer() error {
-	urls := a.urls()
-	if a.servers[urls[0]] == nil {
-		address, err := parseServer(urls[0])
-		if err != nil {
+	for _, text := range a.offeredURLs {
+		if _, err := parseServer(text); err != nil {
 			return err
 		}
-		s := &server{url: urls[0], host: address.Hostname(), address: address.Host, proxy: a.proxy.forHost(address.Hostname())}
-		s.kept = a.newPool(s, false)
-		a.servers[s.url] = s
 	}
-	if a.server != nil && a.server.url != urls[0] {
-		a.server.kept.CloseIdleConnections()
-	}
-	a.server = a.servers[urls[0]]
-	a.server.hasOthers.Store(len(urls) > 1 && !a.search.isRepeated)
 	return nil
 }
 
-func (a *Agent) newPool(s *server, isForTime bool) *pool {
-	p := &pool{isForTime: isForTime}
-	verify := func(connection tls.ConnectionState) error {
-		chain := connection.PeerCertificates
-		a.mu.Lock()
-		at := a.now()
-		trusted := a.trustedCAs()
-		if p.isForTime {
-			p.chain, at = chain, most(latestStart(chain), a.state.Newest)
-		}
-		a.mu.Unlock()
-		return trusted.verifyTLS(s.host, chain, at)
+func (a *Agent) serverAt(url string) (*server, error) {
+	if known := a.servers[url]; known != nil {
+		return known, nil
 	}
-	way := route{a, s, verify}
-	p.Transport = &http.Transport{
-		DisableCompression: true,
-		DialTLSContext: func(ctx context.Context, _, address string) (net.Conn, error) {
-			conn, err := way.connect(ctx, address)
-			if err != nil {
-				return nil, err
-			}
-			return conn, nil
-		},
+	address, err := parseServer(url)
+	if err != nil {
+		return nil, err
 	}
-	return p
+	host := address.Hostname()
+	port := address.Port()
+	if port == "" {
+		port = "443"
+	}
+	s := &server{url: url, host: host, address: address.Host, endpoint: net.JoinHostPort(host, port), proxy: a.proxy.forHost(host)}
+	a.servers[url] = s
+	return s, nil
 }
 
-func (a *Agent) replacePool(s *server, isForTime bool) {
-	s.kept.CloseIdleConnections()
-	s.kept = a.newPool(s, isForTime)
+// entrants are the current address, and those that have not failed in this pass. The silent ones come last.
+func (a *Agent) entrants() (servers []*server, err error) {
+	for i, url := range a.urls() {
+		if i > 0 && contains(a.search.tried, url) {
+			continue
+		}
+		s, err := a.serverAt(url)
+		if err != nil {
+			return nil, err
+		}
+		servers = append(servers, s)
+	}
+	sort.SliceStable(servers, func(i, j int) bool {
+		return !a.direct.fails(servers[i].url) && a.direct.fails(servers[j].url)
+	})
+	return servers, nil
+}
+
+func (a *Agent) closeKept() {
+	a.kept.close()
+	a.kept = nil
 }
 
 func (trusted anchors) verifyTLS(host string, chain []*x509.Certificate, at int64) error {
@@ -156,75 +137,77 @@ func issuerName(certificate *x509.Certificate) string {
 	return string(letters)
 }
 
-// fetch is one HTTP exchange. It follows no redirect.
-func fetch(ctx context.Context, via *http.Transport, address string, body []byte, limit time.Duration) (*http.Response, []byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	waiting := time.AfterFunc(limit, cancel)
-	defer waiting.Stop()
-	var proxy atomic.Pointer[url.URL]
-	ctx = onConnection(ctx, func(l *link) {
-		proxy.Store(l.proxy)
-		waiting.Reset(l.beginRequest())
-	})
-	post, err := http.NewRequestWithContext(ctx, http.MethodPost, address, bytes.NewReader(body))
-	if err != nil {
-		return nil, nil, err
-	}
-	post.Header.Set("Content-Type", "application/jose+json")
-	response, err := via.RoundTrip(post)
-	waiting.Stop()
-	var data []byte
-	if err == nil {
-		defer response.Body.Close()
-		data, err = io.ReadAll(io.LimitReader(response.Body, maxAnswer))
-	}
-	if err != nil && ctx.Err() != nil {
-		err = errSilent
-	}
-	return response, data, through(proxy.Load(), plainly(err))
+// posting is the body of an attempt, and how it is sent.
+type posting struct {
+	body      []byte
+	held      time.Duration // For how long the server may hold the request on purpose.
+	isForTime bool          // The check of the TLS chain must not depend on the clock.
 }
 
-// post returns the body of a signed answer. An unsigned problem is an Error.
-func (a *Agent) post(ctx context.Context, body []byte) ([]byte, error) {
-	address, via := a.server.url, a.server.kept.Transport
-	a.awaitResponse(0)
-	limit := a.attemptLimit(ctx)
-	var response *http.Response
-	var data []byte
-	var err error
-	if lost := a.blocking(func() { response, data, err = fetch(ctx, via, address, body, limit) }); lost != nil {
-		return nil, lost
-	}
+// post races the addresses, and returns the body of a signed answer. An unsigned problem is an Error.
+func (a *Agent) post(ctx context.Context, p posting) ([]byte, error) {
+	entrants, err := a.entrants()
 	if err != nil {
 		return nil, err
 	}
-	if response.StatusCode < 500 {
+	a.awaitResponse(p.held)
+	limit := a.attemptLimit(ctx)
+	contest := race{body: p.body, held: p.held, responseTime: a.responseTime, knownURLs: a.urls(), kept: a.kept}
+	contest.connect = func(ctx context.Context, s *server) (*line, error) { return route{a, s, p.isForTime}.open(ctx) }
+	var winner outcome
+	var losers []outcome
+	lost := a.blocking(func() {
+		ctx, cancel := context.WithTimeout(ctx, limit)
+		defer cancel()
+		winner, losers = contest.run(ctx, entrants)
+	})
+	if winner.server != nil {
+		a.kept = winner.line
+	}
+	if lost != nil {
+		return nil, lost
+	}
+	for _, loser := range losers {
+		a.noteLoser(ctx, loser)
+	}
+	a.server = winner.server
+	a.search.current = winner.server.url
+	if status := winner.reply.status; status != 0 && status < 500 {
 		a.direct.failsSince = nil
+		a.responseTime = winner.took - p.held
 	}
-	kind, _, _ := strings.Cut(strings.ToLower(response.Header.Get("Content-Type")), ";")
-	if kind = strings.TrimSpace(kind); kind == "application/jose+json" {
-		return data, nil
+	a.heed(winner.reply.problem)
+	return winner.reply.signed, winner.err
+}
+
+// noteLoser counts an address as tried in this pass.
+func (a *Agent) noteLoser(ctx context.Context, loser outcome) {
+	a.heed(loser.reply.problem)
+	// A signed rejection has no error yet. An earlier copy of the request has had the true response.
+	if loser.err != nil {
+		a.noteFailure(ctx, loser.server, loser.err)
 	}
-	var problem struct {
-		Code, Detail string
-		RetryAfter   int64 `json:"retry_after_ms"`
-		Addresses    []string
+	a.search.tried = append(a.search.tried, loser.server.url)
+	if loser.weight == weightMismatch {
+		a.search.mismatches++
+	} else {
+		a.search.mismatches = 0
 	}
-	if kind != "application/problem+json" || json.Unmarshal(data, &problem) != nil || problem.Code == "" {
-		return nil, fmt.Errorf("something that is no license server has answered %q", response.Status)
+}
+
+// heed takes the pause and the addresses of an unsigned problem, which can be nil.
+func (a *Agent) heed(p *problem) {
+	if p == nil {
+		return
 	}
 	// Nobody has signed this, so it cannot silence the agent for long.
 	a.tick()
-	a.quietUntil = most(a.quietUntil, a.uptime+least(problem.RetryAfter, a.longestPause()))
-	// TLS has shown that this is a node of our server.
-	a.awaitResponse(0).hasMetNode = true
-	if hints := urlsOf(problem.Addresses); hints != nil {
+	a.quietUntil = most(a.quietUntil, a.uptime+least(p.RetryAfter, a.longestPause()))
+	// TLS has shown that this is a node of our server, so another node may be about to serve.
+	a.waitForServerAtLeast(shortestRound)
+	if hints := urlsOf(p.Addresses); hints != nil {
 		a.search.hints = hints
 	}
-	hint := fail(problem.Code, "the server has answered %s: %s", problem.Code, problem.Detail)
-	hint.status = response.StatusCode
-	return nil, hint
 }
 
 // attempt sends r once.
@@ -235,7 +218,7 @@ func (a *Agent) attempt(ctx context.Context, r *request, key ed25519.PrivateKey)
 		return nil, err
 	}
 	sent := a.uptime
-	if body, err = a.post(ctx, body); err != nil {
+	if body, err = a.post(ctx, posting{body: body, isForTime: r.Type == "time"}); err != nil {
 		return nil, err
 	}
 	ans, err := a.check(body, r, hash, r.Token != "")
@@ -256,18 +239,15 @@ func (a *Agent) attempt(ctx context.Context, r *request, key ed25519.PrivateKey)
 
 // askTime corrects the offset. A signed refusal tells the time, too. An older server does not know the request.
 func (a *Agent) askTime(ctx context.Context, token string, key ed25519.PrivateKey) error {
-	s := a.server
-	a.replacePool(s, true)
+	a.closeKept()
 	_, err := a.attempt(ctx, &request{Type: "time", Token: token}, key)
 	if e := details(err); err != nil && !e.Signed && e.Code != "malformed-request" {
-		a.replacePool(s, false)
+		a.closeKept()
 		return err
 	}
 	// The connection stays only if a new one with its chain would be accepted now. Otherwise a new one reports the error.
-	if a.trustedCAs().verifyTLS(s.host, s.kept.chain, a.now()) == nil {
-		s.kept.isForTime = false
-	} else {
-		a.replacePool(s, false)
+	if l := a.kept; l != nil && a.trustedCAs().verifyTLS(l.server.host, l.conn.ConnectionState().PeerCertificates, a.now()) != nil {
+		a.closeKept()
 	}
 	a.save()
 	return nil
@@ -276,7 +256,7 @@ func (a *Agent) askTime(ctx context.Context, token string, key ed25519.PrivateKe
 // exchange sends r for one round.
 func (a *Agent) exchange(ctx context.Context, r *request, key ed25519.PrivateKey) (ans *answer, err error) {
 	needTime := r.Token != ""
-	err = a.round(ctx, func(ctx context.Context) (err error) {
+	try := func(ctx context.Context) (err error) {
 		if needTime {
 			if err := a.askTime(ctx, r.Token, key); err != nil {
 				return err
@@ -293,7 +273,22 @@ func (a *Agent) exchange(ctx context.Context, r *request, key ed25519.PrivateKey
 		}
 		ans, err = a.attempt(ctx, r, key)
 		return err
+	}
+	// The server may have taken the new key already. That is more likely than an old copy, so no other address is asked.
+	hasNextKey := r.Type == "renew-id" && r.NewKey != nil && !key.Equal(r.NewKey)
+	var wrongKey error
+	err = a.round(ctx, func(ctx context.Context) error {
+		err := try(ctx)
+		if hasNextKey && details(err).Code == "wrong-key" {
+			wrongKey = err
+			return nil
+		}
+		return err
 	})
+	if wrongKey != nil {
+		a.outage = nil
+		return nil, wrongKey
+	}
 	return ans, err
 }
 
@@ -310,37 +305,45 @@ func (a *Agent) round(caller context.Context, try func(context.Context) error) e
 	ctx, cancel := context.WithTimeout(caller, a.timeoutUntil(a.claim.WaitsUntil))
 	defer cancel()
 	begun := time.Now()
-	for pause, untrusted := int64(100), 0; ctx.Err() == nil; {
-		if err := a.chooseServer(); err != nil {
-			return err
-		}
+	a.search.mismatches = 0
+	a.search.refusal = nil
+	for pause := int64(100); ctx.Err() == nil; {
 		err := try(ctx)
 		e := details(err)
-		again := e.Code == "" || e.status == http.StatusTooManyRequests || e.status >= 500 || isSkew(err)
-		if err == nil || !again && e.Code != CodeUntrusted {
+		isTemporary := e.Code == "" || e.status == http.StatusTooManyRequests || e.status >= 500 || isSkew(err)
+		isRefusal := !isTemporary && !e.Signed && e.status != 0
+		isMismatch := !isTemporary && !isRefusal && e.Code == CodeUntrusted
+		if err == nil || !isTemporary && !isRefusal && !isMismatch {
 			if isPermanent(err) {
 				a.outage = nil
 			}
 			return err
 		}
+		// A host that was reverted to an old snapshot knows neither a later token nor a later key. So an unsigned error
+		// ends the round only at the end of the pass.
+		if isRefusal {
+			a.search.refusal = err
+		}
 		if caller.Err() != nil {
 			break
 		}
-		isOutOfTime := a.patienceLeft(ctx) == 0
-		a.noteFailure(err, errors.Is(err, errSilent) && (isOutOfTime || hasEnded(ctx)))
+		a.noteFailure(ctx, a.server, err)
 		// A busy server is the right one. After another error of the server, the next address may lead to the same node.
 		hasUntried := e.status != http.StatusTooManyRequests && a.nextURL()
-		isElsewhere := !again || e.Code == "" || e.Code == "standby" || e.Code == "unavailable"
-		if again {
-			untrusted = 0
-		} else if untrusted++; untrusted >= len(a.urls()) {
+		triesNextAtOnce := hasUntried && (!isTemporary || e.Code == "" || isElsewhere(e.Code))
+		if !isMismatch {
+			a.search.mismatches = 0
+		} else if a.search.mismatches++; a.search.mismatches >= len(a.urls()) {
 			return a.mismatch()
 		}
-		if isOutOfTime {
+		if a.patienceLeft(ctx) == 0 {
 			break
 		}
-		if hasUntried && isElsewhere {
+		if triesNextAtOnce {
 			continue
+		}
+		if a.search.refusal != nil {
+			break
 		}
 		if err := a.pause(ctx, pause/2+upTo(pause/2)); err != nil {
 			return err
@@ -353,6 +356,10 @@ func (a *Agent) round(caller context.Context, try func(context.Context) error) e
 	}
 	if caller.Err() != nil {
 		return fail(CodeUnreachable, "no license server has answered (%s): %w", a.failures(), caller.Err())
+	}
+	if a.search.refusal != nil {
+		a.outage = nil
+		return a.search.refusal
 	}
 	a.awaitResponse(0).hasFailedRound = true
 	if err := a.timedOut(ctx); err != nil {

@@ -27,11 +27,20 @@ func proxyAddress(proxy *url.URL) string {
 
 // openTunnel asks the proxy for a connection to the server at address.
 func openTunnel(ctx context.Context, proxy *url.URL, address string) (*link, error) {
-	l, _, err := dial(ctx, proxyAddress(proxy), silence)
+	l, _, err := dial(ctx, proxyAddress(proxy), usualLimit)
 	if err != nil {
 		return nil, err
 	}
-	if err := requestTunnel(l.Conn, proxy, address); err != nil {
+	result := make(chan error)
+	go func() { result <- requestTunnel(l.Conn, proxy, address) }()
+	select {
+	case err = <-result:
+	case <-ctx.Done():
+		l.Close() // This ends the wait for the proxy.
+		<-result
+		return nil, errSilent
+	}
+	if err != nil {
 		l.Close() // The refusal says more.
 		return nil, err
 	}
