@@ -18,7 +18,7 @@ record Answer(Json body, List<String> chain, String account, Jws jws, Map<String
             "renew-authorization", "authorized", "renew-id", "id-renewed", "deregister", "deregistered",
             "report", "reported", "time", "time");
     private static final String COMMON_MEMBERS =
-            "type protocol request time can must_understand ignored tls_ca addresses generation";
+            "type protocol request time can must_understand ignored tls_ca addresses generation cluster";
     private static final Map<String, String> MEMBERS = Map.of(
             "registered", "instance number repeated account virtual_account export_controlled certificate",
             "authorized", "instance number account virtual_account export_controlled status licenses refused "
@@ -114,7 +114,7 @@ record Answer(Json body, List<String> chain, String account, Jws jws, Map<String
         for (String name : known) {
             switch (name) {
                 case "instance", "account", "virtual_account", "code" -> body.text(name);
-                case "link", "detail" -> body.text(name, null);
+                case "link", "detail", "cluster" -> body.text(name, null);
                 case "next_contact", "expires", "next_report" -> body.number(name);
                 case "number", "enforce_from", "place", "generation" -> body.number(name, 0);
                 case "ignored", "addresses" -> body.list(name, String.class);
@@ -147,6 +147,11 @@ record Answer(Json body, List<String> chain, String account, Jws jws, Map<String
 
     boolean wrongNumber() {
         return refused("stale-request") || refused("request-mismatch");
+    }
+
+    /** An error in the words of the outage message. */
+    String summary() {
+        return body.text("code") + ": " + body.text("detail", "try later");
     }
 
     LicenseException exception() {

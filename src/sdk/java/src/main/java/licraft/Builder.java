@@ -47,10 +47,14 @@ public final class Builder {
     private Clocks clocks = Clocks.system();
 
     /** A copy that cannot change. Optional values are null. */
-    record Settings(String pid, String serial, Names names, String productType, String version, List<URI> urls,
+    record Settings(String pid, String serial, Names names, String productType, String version, Addresses.Given given,
             String token, String root, String label, boolean hasOwnLabel, List<Device> devices, Device sender,
-            long timeout, String releaseDate, boolean requireProof, boolean ephemeral, boolean enforces, Json server,
+            long timeout, String releaseDate, boolean requireProof, boolean ephemeral, boolean enforces,
             LearnedCa ca, LicenseException allSkipped) {
+        List<URI> urls() {
+            return given.urls();
+        }
+
         Device identity(State s) {
             return new Device(pid, serial == null ? s.serial : serial, names.host());
         }
@@ -60,7 +64,7 @@ public final class Builder {
         }
 
         void needServer() throws LicenseException {
-            if (!urls.isEmpty()) return;
+            if (!urls().isEmpty()) return;
             if (allSkipped != null) throw allSkipped.again();
             throw LicenseException.noConnection("The address of the server is not set. Set it or "
                     + ConnectionString.VARIABLE + ", or export a file.");
@@ -312,20 +316,19 @@ public final class Builder {
             throw new IllegalArgumentException("The TLS authority is missing. Call ca() with the --ca of the token.");
         }
         boolean isJob = directory == null;
-        List<URI> addresses = server == null || !urls.isEmpty()
-                ? urls
+        Addresses.Given addresses = server == null || !urls.isEmpty()
+                ? new Addresses.Given(urls, List.of(), null)
                 : Addresses.merged(server, StateFile.peek(directory));
         List<String> fingerprints = server == null || hasCa ? caFingerprints : server.caFingerprints;
         List<X509Certificate> certificates = server == null || hasCa ? caCertificates : server.caCertificates;
         String token = server == null ? null : server.token;
         Names names = Names.find(new Names.Choice(user, sendsLoginName), new Names.Choice(hostName, sendsHostName),
                 isCheckout, isJob, serial != null && !isJob);
-        Json toStore = ConnectionString.toStore(addresses, fingerprints, certificates);
         String sentLabel = label == null ? Names.defaultLabel(directory) : label;
         var settings = new Settings(pid, isJob ? "job" : serial, names, productType, version, addresses, token, root,
                 sentLabel, label != null, devices, sender, timeout, releaseDate, requireProof, isJob,
-                isCheckout && enforce, toStore, new LearnedCa(new Tls(fingerprints, certificates)), found.allSkipped);
-        var silence = new Silence(addresses);
+                isCheckout && enforce, new LearnedCa(new Tls(fingerprints, certificates)), found.allSkipped);
+        var silence = new Silence(addresses.urls());
         var http = new Http(ProxyChoice.of(proxy), silence);
         var clock = new Timekeeper(clocks);
         var inheritance = new Inheritance(settings, clock);

@@ -15,10 +15,9 @@ import java.net.URI;
 import java.util.Arrays;
 import java.util.List;
 import javax.net.ssl.SSLSocket;
-import javax.net.ssl.SSLSocketFactory;
 import licraft.Http.Response;
 
-/** A TLS connection to one URL, directly or through a proxy. Only {@link #end} is for other threads. */
+/** A TLS connection to one URL, directly or through a proxy. Other threads can time it and end it. */
 final class Connection {
     /** The timeout to connect, and for each wait for the other side. The work of a cold JVM does not count. */
     static final int WAIT = 2_000;
@@ -27,16 +26,19 @@ final class Connection {
     private static volatile boolean isTlsLoaded;
 
     final URI url;
+    final Stopwatch stopwatch = new Stopwatch();
     private final Tls.Check check;
-    private final SSLSocketFactory factory;
     private final Silence silence;
     /** Its last request was for the time, so its chain has not been checked at the time of the agent. */
     private boolean wasForTime;
+    private volatile Resolver resolver;
     private volatile Socket plain;
     private volatile boolean ended;
     private URI proxy; // null for a direct connection
     private SSLSocket socket; // null until the handshake has succeeded
     private InputStream in;
+    /** TLS is at work, so the time between two reads is not a wait for the server. */
+    private boolean isInTls;
     private boolean isLoadingTls;
     private long connectTime;
     private int roundTrip;
@@ -45,11 +47,18 @@ final class Connection {
         this.url = url;
         this.check = check;
         this.silence = silence;
-        factory = check.factory();
     }
 
     boolean isOpen() {
         return socket != null;
+    }
+
+    boolean isEnded() {
+        return ended;
+    }
+
+    int roundTrip() {
+        return roundTrip;
     }
 
     boolean isUsable(URI target, long time) {
@@ -58,6 +67,12 @@ final class Connection {
 
     void noteRequest(boolean forTime) {
         wasForTime = forTime;
+    }
+
+    List<InetAddress> lookUp(String host) throws IOException {
+        resolver = new Resolver(host);
+        if (ended) throw new IOException("the attempt is over");
+        return resolver.addresses();
     }
 
     /** Connects to the server itself. {@link #shakeHands} completes the connection. */
@@ -73,7 +88,7 @@ final class Connection {
         proxy = via;
         try {
             long begun = SystemClocks.awake();
-            connectTcp(Resolver.addresses(via.getHost()), ProxyChoice.port(via), WAIT);
+            connectTcp(lookUp(via.getHost()), ProxyChoice.port(via), WAIT);
             tunnel();
             connectTime = SystemClocks.awake() - begun;
             shakeHands();
@@ -88,13 +103,15 @@ final class Connection {
         long begun = SystemClocks.awake();
         // The first handshake of a JVM mostly loads classes, which takes seconds on a busy machine.
         isLoadingTls = !isTlsLoaded;
-        if (isLoadingTls) silence.hold();
+        isInTls = true;
+        beginWork();
         try {
             startTls();
-        } finally {
-            if (isLoadingTls) silence.resume();
-            isLoadingTls = false;
             isTlsLoaded = true;
+        } finally {
+            endWork();
+            isInTls = false;
+            isLoadingTls = false;
         }
         // Each of the two steps takes at least one round trip. The faster one counts, so that a lost packet does not
         // delay the next failover.
@@ -108,6 +125,7 @@ final class Connection {
                 + new String(body, UTF_8)).getBytes(UTF_8));
         // The server holds a waiter's renewal for a second, and the round trip comes on top.
         socket.setSoTimeout(WAIT + roundTrip);
+        isInTls = true;
         in.mark(1);
         if (in.read() < 0) throw new EOFException("the connection was closed");
         in.reset();
@@ -124,11 +142,22 @@ final class Connection {
     /** Closes the plain socket, because closing TLS can block. */
     void end() {
         ended = true;
+        if (resolver != null) resolver.cancel();
         try {
             if (plain != null) plain.close();
         } catch (IOException e) {
             Agent.warn("Cannot close the connection to " + url + ": " + e + ". It is not used again.");
         }
+    }
+
+    private void beginWork() {
+        if (isInTls) stopwatch.pause();
+        if (isLoadingTls) silence.hold();
+    }
+
+    private void endWork() {
+        stopwatch.resume();
+        if (isLoadingTls) silence.resume();
     }
 
     private int port() {
@@ -186,7 +215,7 @@ final class Connection {
 
     private void startTls() throws IOException {
         String name = url.getHost().replace("[", "").replace("]", "");
-        var secured = (SSLSocket) factory.createSocket(plain, name, port(), true);
+        var secured = (SSLSocket) check.factory().createSocket(plain, name, port(), true);
         var parameters = secured.getSSLParameters();
         parameters.setProtocols(new String[] {"TLSv1.3", "TLSv1.2"});
         parameters.setEndpointIdentificationAlgorithm("HTTPS");
@@ -208,11 +237,11 @@ final class Connection {
             return new FilterInputStream(super.getInputStream()) {
                 @Override
                 public int read(byte[] bytes, int offset, int length) throws IOException {
-                    if (isLoadingTls) silence.resume();
+                    endWork();
                     try {
                         return super.read(bytes, offset, length);
                     } finally {
-                        if (isLoadingTls) silence.hold();
+                        beginWork();
                     }
                 }
             };

@@ -17,6 +17,9 @@ import licraft.Crypto.Jws;
 final class Exchange {
     /** How long a server holds the renewal of a waiter. */
     private static final long HELD_POLL = 1_000;
+    private static final long FIRST_PAUSE = 100;
+    /** The takeover of a pair, which is the slowest failover with the default timing, ends within this time. */
+    private static final long FAILOVER = 8_000;
 
     private final Settings settings;
     private final Store store;
@@ -32,6 +35,9 @@ final class Exchange {
 
     /** An answer, the stub of its request, and when that was sent (since boot; null for a file). */
     record Reply(Answer answer, Json stub, Long sent) {}
+
+    /** A race that has ended, and what is needed to verify its response. */
+    private record Attempt(Race.Finish finish, Json stub, String seatKey, long sent) {}
 
     Exchange(Settings settings, Store store, Http http) {
         this.settings = settings;
@@ -177,7 +183,7 @@ final class Exchange {
 
     /** Whether a server has responded since the operator last changed its addresses or its CA. */
     private boolean hasReachedServer() {
-        return store.get().server.equals(settings.server());
+        return store.get().server.equals(addresses.server());
     }
 
     private String root() {
@@ -188,18 +194,18 @@ final class Exchange {
     private Answer accept(Jws jws, Json stub, URI url) throws Failure, GeneralSecurityException, LicenseException {
         long steady = store.steady();
         Answer answer = Answer.verify(jws, stub, store.get(), root());
-        if (url != null) addresses.requireCurrentData(store.get(), answer.body(), timeout);
+        if (url != null) requireCurrentData(url, answer);
         long time = answer.body().number("time");
         long written = Math.min(steady, stub.number("written", steady));
         store.update(s -> {
             // A file was signed between the export and the import. For the network, both are now.
             if (time < written + s.offset || time > steady + s.offset) s.offset = time - written;
             s.newest = Math.max(s.newest, answer.body().number("confirmed_time", time));
-            if (!stub.has("written")) s.server = settings.server();
             s.root = Answer.rootOf(answer.chain());
             if (s.account == null || s.account.equals(answer.account())) s.chain = answer.chain();
             settings.ca().learn(s, answer.body());
             if (url != null) s.addresses = addresses.learn(s, url, answer.body());
+            if (!stub.has("written")) s.server = addresses.server();
         });
         warnOfIgnored(answer);
         return answer;
@@ -207,10 +213,21 @@ final class Exchange {
 
     private Answer acceptRenewal(Jws jws, Json stub, String seatKey, URI url) throws Failure, LicenseException {
         Answer answer = Answer.verifyRenewal(jws, stub, seatKey);
-        addresses.requireCurrentData(store.get(), answer.body(), timeout);
+        requireCurrentData(url, answer);
         Json learned = addresses.learn(store.get(), url, answer.body());
-        if (!learned.equals(store.get().addresses)) store.update(s -> s.addresses = learned);
+        if (learned.equals(store.get().addresses)) return answer;
+        store.update(s -> {
+            s.addresses = learned;
+            s.server = addresses.server();
+        });
         return answer;
+    }
+
+    private void requireCurrentData(URI url, Answer answer) throws Failure {
+        if (!addresses.passesOver(store.get(), url, answer.body(), timeout)) return;
+        // Even a short limit must last until the copy is accepted.
+        silence.waitAtLeast(2 * Addresses.PASS_OVER_OLD_DATA);
+        throw new Failure(Failure.Kind.NO_ANSWER, "it is a copy of this server, with other data", null);
     }
 
     private static void warnOfIgnored(Answer answer) {
@@ -222,7 +239,7 @@ final class Exchange {
         if (!ignored.isEmpty()) Agent.warn("The server has ignored " + ignored + ". It may need an update.");
     }
 
-    private Reply attempt(URI url, Json body, Json key) throws Failure, LicenseException, InterruptedException {
+    private Attempt attempt(Json body, Json key) throws LicenseException, InterruptedException {
         boolean forTime = body.is("type", "time");
         boolean renewal = body.is("type", "renew-seats");
         String seatKey = store.get().seatKey;
@@ -233,19 +250,32 @@ final class Exchange {
         long sent = store.boot();
         Tls tls = settings.ca().trusted(store.get());
         long time = forTime ? store.get().newest : store.now();
-        Connection connection = http.connection(url, tls, time, forTime);
-        var search = new Routes.Search(addresses.all(store.get()), addresses.hasOthers(store.get()),
-                hasReachedServer() || settings.ephemeral());
-        silence.awaitResponse(url, renewal && store.get().queue != null ? HELD_POLL : 0, store.time());
-        var response = http.post(connection, request.json().bytes(), search);
+        long held = renewal && store.get().queue != null ? HELD_POLL : 0;
+        List<URI> untried = addresses.untried(store.get());
+        boolean hasReachedServer = hasReachedServer();
+        var search = new Routes.Search(addresses.all(store.get()), hasReachedServer || settings.ephemeral());
+        silence.awaitResponse(untried.get(0), held, store.time());
+        Race.Finish finish = http.post(
+                new Http.Request(request.json().bytes(), untried, search, hasReachedServer, tls, time, forTime, held));
         store.step();
+        addresses.noteRace(finish);
+        return new Attempt(finish, stub, seatKey, sent);
+    }
+
+    private Reply verify(Attempt attempt) throws Failure, LicenseException {
+        Race.Outcome best = attempt.finish.best();
+        Http.Response response = best.response();
+        if (response == null) throw best.failure();
+        URI url = best.url();
+        Json stub = attempt.stub;
+        boolean renewal = stub.is("type", "renew-seats");
         String seconds = response.header("retry-after");
         if (seconds.matches("\\d{1,9}")) retryAfter = Long.parseLong(seconds) * 1000;
         try {
             Answer answer;
             if (response.hasType("application/jose+json")) {
                 var jws = new Jws(Json.parse(response.body()));
-                answer = renewal ? acceptRenewal(jws, stub, seatKey, url) : accept(jws, stub, url);
+                answer = renewal ? acceptRenewal(jws, stub, attempt.seatKey, url) : accept(jws, stub, url);
             } else {
                 Failure.require(response.hasType("application/problem+json"),
                         "something that is no license server has answered with status " + response.status());
@@ -255,14 +285,13 @@ final class Exchange {
                 addresses.takeHints(problem);
             }
             if (answer.refused() && (response.status() >= 500 || response.status() == 429 && !renewal)) {
-                String text = answer.body().text("code") + ": " + answer.body().text("detail", "try later");
+                String text = answer.summary();
                 silence.expectFailover();
                 if (response.status() == 429) throw new Failure(Failure.Kind.BUSY, text, null);
                 boolean isElsewhere = answer.refused("standby") || answer.refused("unavailable");
                 throw new Failure(isElsewhere ? Failure.Kind.NO_ANSWER : Failure.Kind.SERVER_ERROR, text, null);
             }
-            silence.end();
-            return new Reply(answer, stub, sent);
+            return new Reply(answer, stub, attempt.sent);
         } catch (GeneralSecurityException | IllegalArgumentException e) {
             throw new Failure(Failure.Kind.NO_ANSWER, "the answer fails a check: " + e.getMessage(), e);
         }
@@ -275,12 +304,16 @@ final class Exchange {
         private final Set<URI> untrusted = new HashSet<>();
         private final long longestPause;
         private final long length;
+        private final long begun = SystemClocks.awake();
+        private long passBegun = begun;
         private long deadline;
         private long quietUntil;
         private boolean needsTime;
         private boolean askedTime;
         private int skews;
         private int pauses;
+        /** An unsigned error that ends the round, unless another address serves in this pass. */
+        private Reply refusal;
 
         Round(Json body, Json key) {
             this.body = body;
@@ -303,18 +336,36 @@ final class Exchange {
                 // The first attempts mostly load classes. They do not shorten the round, unless they time out.
                 boolean cold = coldAttempts > 0;
                 if (cold) coldAttempts--;
-                URI url = addresses.all(store.get()).get(0);
+                Attempt attempt = attempt(needsTime ? timeRequest() : body, key);
+                for (Race.Outcome other : attempt.finish.others()) note(other.url(), other.failure());
                 try {
-                    Reply reply = attempt(url, needsTime ? timeRequest() : body, key);
+                    Reply reply = verify(attempt);
+                    if (isUnsignedAndFinal(reply.answer())) {
+                        // A host that was reverted to an old snapshot knows neither a later token nor a later key.
+                        refusal = reply;
+                        throw new Failure(Failure.Kind.NO_ANSWER, reply.answer().summary(), null);
+                    }
+                    silence.end();
+                    if (reply.answer().signed()) refusal = null;
                     if (endsWith(reply.answer())) return reply;
                 } catch (Failure e) {
                     failure = e;
                 }
-                if (cold && (failure == null || failure.kind != Failure.Kind.TIMEOUT)) {
-                    deadline += SystemClocks.awake() - start;
+                if (cold && !attempt.finish.hasTimeout()) deadline += SystemClocks.awake() - start;
+                if (failure != null && !recover(attempt.finish.best().url(), failure)) {
+                    silence.end();
+                    return refusal;
                 }
-                if (failure != null) recover(url, failure);
             }
+        }
+
+        /** Whether it is an unsigned error to which the agent has no better request. */
+        private boolean isUnsignedAndFinal(Answer answer) {
+            if (answer.signed() || !answer.refused() || body.is("type", "renew-seats")) return false;
+            // An older server does not know the question.
+            if (needsTime) return !answer.refused("malformed-request");
+            boolean hasNextKey = body.has("number") && store.get().open.has("new_key") && key.equals(store.get().key);
+            return !(hasNextKey && answer.refused("wrong-key"));
         }
 
         private Json timeRequest() {
@@ -326,35 +377,37 @@ final class Exchange {
             if (needsTime) {
                 needsTime = false;
                 askedTime = true;
-                return !answer.signed() && !answer.refused("malformed-request");
+                return false;
             }
             if (!answer.signed() || !answer.refused("clock-skew")) return true;
             Failure.require(++skews <= 2, "the server refuses its own time");
             return false;
         }
 
-        /** Prepares the next attempt, or ends the round. */
-        private void recover(URI url, Failure failure) throws LicenseException, InterruptedException {
+        private void note(URI url, Failure failure) {
+            failed.add(url);
+            silence.noteFailure(url, failure.getMessage());
+            if (failure.isMismatch(hasReachedServer())) {
+                untrusted.add(url);
+            } else {
+                untrusted.remove(url);
+            }
+        }
+
+        /** Prepares the next attempt, or ends the round. Returns false if it ends with {@link #refusal}. */
+        private boolean recover(URI url, Failure failure) throws LicenseException, InterruptedException {
             store.step();
-            if (failure.kind == Failure.Kind.STALE_CONNECTION) return;
+            if (failure.kind == Failure.Kind.STALE_CONNECTION) return true;
             if (failure.kind == Failure.Kind.TLS_DATES && !needsTime && !askedTime) {
                 needsTime = true;
-                return;
+                return true;
             }
             needsTime &= body.has("token");
             askedTime = false;
             // A busy server is the right one.
             boolean hasUntried = failure.kind != Failure.Kind.BUSY && addresses.next(store.get(), url);
             List<URI> urls = addresses.all(store.get());
-            failed.add(url);
-            silence.noteFailure(url, failure.getMessage());
-            // If the settings have worked before, a hotel's portal is more likely than a wrong CA, and that passes.
-            boolean hasWrongCa = failure.kind == Failure.Kind.FOREIGN_CERTIFICATE && !hasReachedServer();
-            if (failure.kind == Failure.Kind.UNTRUSTED || hasWrongCa) {
-                untrusted.add(url);
-            } else {
-                untrusted.remove(url);
-            }
+            note(url, failure);
             if (untrusted.containsAll(urls)) {
                 String why = silence.failures();
                 silence.end();
@@ -362,18 +415,30 @@ final class Exchange {
             }
             quietUntil = Math.max(quietUntil, SystemClocks.awake() + retryAfter);
             long patience = silence.patienceLeft();
-            long pause = 0;
             // After an error of the server, the next address may lead to the same node.
-            if (!hasUntried || failure.kind == Failure.Kind.SERVER_ERROR) {
-                long backoff = Math.min(patience, Schedule.pause(100, 10_000, pauses++));
-                pause = Math.min(longestPause, Math.max(quietUntil - SystemClocks.awake(), backoff));
-            }
+            boolean endsPass = !hasUntried || failure.kind == Failure.Kind.SERVER_ERROR;
+            if (refusal != null && (endsPass || patience == 0)) return false;
+            long pause = endsPass ? pauseAfter(failure, patience) : 0;
             boolean isOver = SystemClocks.awake() + pause >= deadline || patience == 0;
             // Even in a short round, each address has one attempt.
             boolean untried = !failed.contains(urls.get(0)) && pause < timeout && !silence.endsAttempts();
-            if (isOver && !untried || pause > patience) throw silence.failRound(length, failure);
+            if (isOver && !untried || pause > patience) {
+                if (refusal != null) return false;
+                throw silence.failRound(length, failure);
+            }
             if (!closed) wakeups.tryAcquire(pause, TimeUnit.MILLISECONDS);
             if (closed) throw LicenseException.closed();
+            if (endsPass) passBegun = SystemClocks.awake();
+            return true;
+        }
+
+        private long pauseAfter(Failure failure, long patience) {
+            long now = SystemClocks.awake();
+            boolean isFromActiveNode = failure.kind == Failure.Kind.BUSY || failure.kind == Failure.Kind.SERVER_ERROR;
+            // A pass that has waited for timeouts has had its pause, and the next node may take over any moment.
+            boolean isUrgent = !isFromActiveNode && now - passBegun >= FIRST_PAUSE && now - begun < FAILOVER;
+            long backoff = isUrgent ? 0 : Math.min(patience, Schedule.pause(FIRST_PAUSE, 10_000, pauses++));
+            return Math.min(longestPause, Math.max(quietUntil - now, backoff));
         }
     }
 }

@@ -31,6 +31,12 @@ final class Failure extends Exception {
         return new Failure(Kind.TIMEOUT, "no answer in time", cause);
     }
 
+    /** Whether the settings do not fit this address, so that waiting does not help. */
+    boolean isMismatch(boolean hasReachedServer) {
+        // If the settings have worked before, a hotel's portal is more likely than a wrong CA, and that passes.
+        return kind == Kind.UNTRUSTED || kind == Kind.FOREIGN_CERTIFICATE && !hasReachedServer;
+    }
+
     Failure through(URI proxy) {
         return new Failure(kind,
                 "through the proxy " + proxy.getHost() + ":" + ProxyChoice.port(proxy) + ": " + getMessage(), this);

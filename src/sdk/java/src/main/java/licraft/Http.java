@@ -6,13 +6,9 @@ import java.io.IOException;
 import java.io.InputStream;
 import java.net.URI;
 import java.util.HashMap;
+import java.util.List;
 import java.util.Locale;
 import java.util.Map;
-import java.util.concurrent.CancellationException;
-import java.util.concurrent.ExecutionException;
-import java.util.concurrent.FutureTask;
-import java.util.concurrent.TimeUnit;
-import java.util.concurrent.TimeoutException;
 
 /**
  * HTTP/1.1 on one kept connection. The clients of the JDK do not fit: they need a setting of the whole JVM for a
@@ -25,15 +21,22 @@ final class Http {
     /** The header with the authentication schemes of a proxy. It can be repeated. */
     static final String CHALLENGES = "proxy-authenticate";
     private static final int MAX_LINE = 16_384;
-    /** A time limit leaves the last attempt this long, so that it shows more than its own timeout. */
-    private static final long LAST_ATTEMPT = 300;
-    private static final long LOOK_AT_LIMIT = 100;
 
     private final Routes routes;
     private final Silence silence;
     private volatile Connection kept;
-    private volatile FutureTask<Response> running;
+    private volatile Race running;
     private volatile boolean closed;
+
+    /**
+     * The signed body of one attempt, and where it may go.
+     *
+     * @param untried the URLs that have not failed in this pass, the current one first
+     * @param time at which the server's certificates must be valid
+     * @param held for how long the server may hold the request on purpose
+     */
+    record Request(byte[] body, List<URI> untried, Routes.Search search, boolean hasReachedServer, Tls tls, long time,
+            boolean isForTime, long held) {}
 
     record Response(int status, Map<String, String> headers, byte[] body) {
         String header(String name) {
@@ -50,67 +53,28 @@ final class Http {
         this.silence = silence;
     }
 
-    /** The connection for the next {@link #post}: the kept one, or one that is not open yet. */
-    Connection connection(URI url, Tls tls, long time, boolean forTime) {
-        Connection old = kept;
-        boolean reuse = old != null && !forTime && old.isUsable(url, time);
-        if (old != null && !reuse) old.end();
-        Connection connection = reuse ? old : new Connection(url, tls.new Check(time, forTime), silence);
-        connection.noteRequest(forTime);
-        kept = connection;
-        return connection;
-    }
-
-    /** One attempt. It has its own thread, because name lookups and sockets know no interrupt and no deadline. */
-    Response post(Connection connection, byte[] body, Routes.Search search)
-            throws Failure, LicenseException, InterruptedException {
-        boolean isReused = connection.isOpen();
-        var task = new FutureTask<>(() -> {
-            if (!isReused) routes.open(connection, search);
-            return connection.post(body);
-        });
-        running = task;
-        boolean keep = false;
-        try {
-            if (closed) throw LicenseException.closed();
-            if (Thread.interrupted()) throw new InterruptedException();
-            var thread = new Thread(task, "licraft-attempt");
-            thread.setDaemon(true);
-            thread.start();
-            Response response = await(task);
-            if (response.status < 500) routes.noteService();
-            // After an error, a new connection can lead to another node.
-            keep = response.status < 500 && !response.header("connection").contains("close");
-            return response;
-        } catch (CancellationException e) {
-            throw LicenseException.closed();
-        } catch (ExecutionException e) {
-            if (e.getCause() instanceof Error error) throw error;
-            if (e.getCause() instanceof Failure failure) throw failure;
-            Failure failure = connection.failure(e.getCause());
-            if (!isReused || failure.kind != Failure.Kind.NO_ANSWER) throw failure;
-            throw new Failure(Failure.Kind.STALE_CONNECTION, failure.getMessage(), failure);
-        } finally {
-            if (!keep) connection.end();
-        }
-    }
-
-    private Response await(FutureTask<Response> task) throws Failure, ExecutionException, InterruptedException {
-        long begun = SystemClocks.awake();
-        while (true) {
-            try {
-                return task.get(LOOK_AT_LIMIT, TimeUnit.MILLISECONDS);
-            } catch (TimeoutException e) {
-                long age = SystemClocks.awake() - begun;
-                if (age >= TOTAL || age >= LAST_ATTEMPT && silence.endsAttempts()) throw Failure.timeout(e);
-            }
-        }
+    /** One attempt. It keeps the connection of a node that serves. */
+    Race.Finish post(Request request) throws LicenseException, InterruptedException {
+        var race = new Race(request, kept, routes, silence);
+        kept = null;
+        running = race;
+        if (closed) race.cancel();
+        Race.Finish finish = race.run();
+        running = null;
+        Response response = finish.best().response();
+        // After an error, a new connection can lead to another node.
+        boolean keeps = response != null && response.status < 500 && !response.header("connection").contains("close");
+        if (keeps) kept = finish.best().connection();
+        if (!keeps || closed) finish.best().connection().end();
+        return finish;
     }
 
     void close() {
         closed = true;
-        if (running != null) running.cancel(false);
-        if (kept != null) kept.end();
+        Race race = running;
+        if (race != null) race.cancel();
+        Connection connection = kept;
+        if (connection != null) connection.end();
     }
 
     /** Reads one answer. */

@@ -3,6 +3,7 @@ package licraft;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.URI;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
@@ -10,8 +11,6 @@ import licraft.Failure.Kind;
 
 /** Chooses the way to the server: the configured proxy, the direct way, or else the company's proxy. */
 final class Routes {
-    /** For the first connection to one of several addresses. A server that is farther away gets more next time. */
-    private static final int FIRST_TRY = 400;
     /** A company's firewall drops packets. After this time, its proxy can respond before an outage is reported. */
     private static final int BEFORE_PROXY = 900;
     /** For the direct way while only the company's proxy has worked. */
@@ -25,21 +24,35 @@ final class Routes {
     /** Since when the direct way to each URL has been silent in the present outage. */
     private final Map<URI, Long> silent = new ConcurrentHashMap<>();
     private volatile boolean hasConnectedDirectly;
+    private volatile long responseTime;
 
     /**
      * What the round knows about the server.
      *
-     * @param hasUntried whether other URLs have not been tried yet, so that a connection may not take long
      * @param outlastsProxy whether a wait goes on if the company's proxy needs a login or inspects TLS
      */
-    record Search(List<URI> urls, boolean hasUntried, boolean outlastsProxy) {}
+    record Search(List<URI> urls, boolean outlastsProxy) {}
 
     Routes(ProxyChoice configured) {
         this.configured = configured;
     }
 
-    void noteService() {
+    void noteService(long duration) {
+        responseTime = duration;
         silent.clear();
+    }
+
+    /** How long the last response took. */
+    long responseTime() {
+        return responseTime;
+    }
+
+    List<URI> silentLast(List<URI> urls) {
+        var first = new ArrayList<URI>();
+        var last = new ArrayList<URI>();
+        for (URI url : urls) (silent.containsKey(url) ? last : first).add(url);
+        first.addAll(last);
+        return first;
     }
 
     void open(Connection connection, Search search) throws Failure {
@@ -53,15 +66,17 @@ final class Routes {
         List<InetAddress> addresses = List.of();
         boolean isConnected = false;
         try {
-            addresses = Resolver.addresses(url.getHost());
-            connection.connect(addresses, connectWait(url, addresses, search));
+            addresses = connection.lookUp(url.getHost());
+            connection.connect(addresses, connectWait(url, addresses));
             isConnected = true;
             hasConnectedDirectly = true;
             silent.remove(url);
             connection.shakeHands();
         } catch (IOException e) {
-            if (!isConnected) silent.putIfAbsent(url, SystemClocks.awake());
             Failure direct = Failure.of(e);
+            // A connection that has lost its race says nothing about the way.
+            if (connection.isEnded()) throw direct;
+            if (!isConnected) silent.putIfAbsent(url, SystemClocks.awake());
             // An operator who has set LICRAFT_PROXY has exempted this host on purpose.
             boolean isExempt = configured.address() != null;
             if (direct.kind == Kind.TLS_DATES || isExempt || expectsDirectWay(url, search.urls)) throw direct;
@@ -69,23 +84,21 @@ final class Routes {
         }
     }
 
-    private int connectWait(URI url, List<InetAddress> addresses, Search search) {
-        if (search.hasUntried) return FIRST_TRY;
+    private int connectWait(URI url, List<InetAddress> addresses) {
+        if (hasConnectedDirectly || !CompanyProxy.isPublic(url.getHost(), addresses)) return Connection.WAIT;
+        if (!silent.containsKey(url)) return BEFORE_PROXY;
         // The proxy has led to a standby. The active node is behind the same firewall.
-        if (!hasConnectedDirectly && !fallbacks.isEmpty() && CompanyProxy.isPublic(url.getHost(), addresses)) {
-            return BEHIND_FIREWALL;
-        }
-        boolean isFirst = !hasConnectedDirectly && !silent.containsKey(url);
-        return isFirst && CompanyProxy.isPublic(url.getHost(), addresses) ? BEFORE_PROXY : Connection.WAIT;
+        return fallbacks.isEmpty() ? Connection.WAIT : BEHIND_FIREWALL;
     }
 
-    private boolean opensAsBefore(Connection connection) {
+    private boolean opensAsBefore(Connection connection) throws Failure {
         URI proxy = fallbacks.get(connection.url);
         if (proxy == null) return false;
         try {
             connection.openThrough(proxy);
             return true;
         } catch (Failure e) {
+            if (connection.isEnded()) throw e;
             // The laptop may have left the office, so the direct way comes first again.
             fallbacks.remove(connection.url);
             return false;

@@ -78,13 +78,18 @@ final class Silence {
     }
 
     /** A node has said that another one is about to serve, so each limit outlasts a failover. */
-    synchronized void expectFailover() {
-        shortest = Waits.SHORTEST_ROUND;
+    void expectFailover() {
+        waitAtLeast(Waits.SHORTEST_ROUND);
+    }
+
+    /** Extends a short limit for the present silence. */
+    synchronized void waitAtLeast(long length) {
+        shortest = Math.max(shortest, length);
     }
 
     /** Stops counting until {@link #resume}, for the JVM's own work during an attempt. */
     synchronized void hold() {
-        heldAt = SystemClocks.awake();
+        if (heldAt == NEVER) heldAt = SystemClocks.awake();
     }
 
     synchronized void resume() {

@@ -9,6 +9,7 @@ import java.net.InetAddress;
 import java.net.Proxy;
 import java.net.ProxySelector;
 import java.net.ServerSocket;
+import java.net.Socket;
 import java.net.SocketAddress;
 import java.net.URI;
 import java.nio.file.Files;
@@ -17,8 +18,9 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.FutureTask;
 
-/** The platform's proxy and the JVM's name lookup, which the conformance run cannot set. */
+/** The platform's proxy, the JVM's name lookup and its threads, which the conformance run cannot set or see. */
 final class NetworkTest {
     private static final String PUBLIC_HOST = "licenses.invalid";
     private static final List<String> CONNECTS = new CopyOnWriteArrayList<>();
@@ -39,6 +41,7 @@ final class NetworkTest {
             aPrivateServerIsTriedOnlyDirectly(work, proxy.getLocalSocketAddress());
         }
         onlyAddressesOfTheInternetArePublic();
+        aRaceLeavesNothingBehind(work);
         if (!Host.IS_WINDOWS) aLimitHoldsAcrossABlockedLookup(work, hosts);
     }
 
@@ -79,6 +82,33 @@ final class NetworkTest {
 
     private static boolean isPublic(String literal) throws IOException {
         return CompanyProxy.isPublic(PUBLIC_HOST, List.of(InetAddress.getByName(literal)));
+    }
+
+    /** The proxy never responds, so only the end of the race can end a connection within its 4 seconds. */
+    private static void aRaceLeavesNothingBehind(Path work) throws Exception {
+        try (var proxy = new ServerSocket(0, 0, InetAddress.getLoopbackAddress())) {
+            proxy.setSoTimeout(30_000);
+            Builder builder = builder(work, "a.invalid,b.invalid").proxy("http://127.0.0.1:" + proxy.getLocalPort());
+            try (Agent agent = builder.open()) {
+                var registration = new FutureTask<>(() -> {
+                    agent.register();
+                    return null;
+                });
+                new Thread(registration).start();
+                try (Socket first = proxy.accept(); Socket second = proxy.accept()) {
+                    registration.cancel(true);
+                    for (Socket socket : List.of(first, second)) {
+                        socket.setSoTimeout(3_000);
+                        socket.getInputStream().readAllBytes();
+                    }
+                }
+                for (Thread thread : Thread.getAllStackTraces().keySet()) {
+                    if (!thread.getName().equals("licraft-attempt")) continue;
+                    thread.join(3_000);
+                    expect(!thread.isAlive(), "a thread has outlived its race");
+                }
+            }
+        }
     }
 
     /** A pipe without a writer blocks its reader, as a name server behind a VPN does. */
