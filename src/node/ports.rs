@@ -11,7 +11,7 @@ use ha::probing::ingress::Ingress;
 use net::{Limits, Port, serve_plain, serve_tls};
 use pki::PkiError;
 use pki::tls::{Identity as TlsIdentity, ServerTls};
-use socket2::{Domain, Protocol, Socket, Type};
+use socket2::{Domain, Protocol, SockRef, Socket, Type};
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
@@ -146,10 +146,13 @@ impl Ports {
 }
 
 impl Stage for Ports {
-    fn open(&self, addresses: &[IpAddr], until: CancellationToken) -> io::Result<()> {
+    fn open(&self, addresses: &[IpAddr], until: CancellationToken) -> io::Result<Vec<Socket>> {
         // Licenses need only the port for products. It opens on all addresses or on none, and before any other port.
         let listeners = addresses.iter().map(|ip| listen(&self.config, SocketAddr::new(*ip, self.product)));
-        for listener in listeners.collect::<io::Result<Vec<_>>>()? {
+        let listeners = listeners.collect::<io::Result<Vec<_>>>()?;
+        let duplicates =
+            listeners.iter().map(|listener| SockRef::from(listener).try_clone()).collect::<io::Result<_>>()?;
+        for listener in listeners {
             self.server(self.product)(listener, until.clone());
         }
         for port in std::iter::once(self.gui).chain(self.crl) {
@@ -158,7 +161,7 @@ impl Stage for Ports {
                 self.open_optional(address, move || listen(&config, address), until.clone());
             }
         }
-        Ok(())
+        Ok(duplicates)
     }
 }
 

@@ -48,6 +48,8 @@ impl Listener {
                 Ok((None, _, from)) => tracing::debug!(%from, "closed a connection: its source has too many already"),
                 // The other end has closed the connection at once.
                 Err(error) if error.kind() == io::ErrorKind::NotConnected => {}
+                // Another thread has shut the listener down, and cancels its server.
+                Err(error) if error.kind() == io::ErrorKind::InvalidInput => std::future::pending().await,
                 Err(error) => {
                     tracing::warn!(%error, "a connection could not be accepted; the limit of open files may be too low");
                     tokio::time::sleep(PAUSE).await;

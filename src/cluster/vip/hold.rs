@@ -5,8 +5,9 @@ use super::driver::{Driver, Finding};
 use super::netlink::LIFETIME;
 use super::{Guard, Holding, Stage, park};
 use machine::make_urgent;
+use socket2::Socket;
 use std::io;
-use std::net::IpAddr;
+use std::net::{IpAddr, Shutdown};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::runtime::Handle;
@@ -67,6 +68,7 @@ pub fn hold(holder: Holder, driver: Box<dyn Driver>, runtime: Handle) -> io::Res
 struct Open {
     addresses: Vec<IpAddr>,
     listeners: CancellationToken,
+    sockets: Vec<Socket>,
     since: Instant,
     announced: usize,
     announced_at: Instant,
@@ -176,15 +178,13 @@ impl Loop {
         let serving = || guard.serving_until().is_some_and(|until| until > Instant::now() + MARGIN);
         self.driver.raise(wanted, &serving)?;
         let listeners = CancellationToken::new();
-        if let Err(error) = self.holder.stage.open(wanted, listeners.clone()) {
-            self.lower(wanted);
-            return Err(error);
-        }
+        let sockets = self.holder.stage.open(wanted, listeners.clone()).inspect_err(|_| self.lower(wanted))?;
         let now = Instant::now();
         let addresses = wanted.to_vec();
         Ok(Open {
             addresses,
             listeners,
+            sockets,
             since: now,
             announced: 0,
             announced_at: now,
@@ -269,6 +269,11 @@ impl Loop {
     fn close(&mut self) {
         let Some(open) = self.open.take() else { return };
         open.listeners.cancel();
+        for socket in open.sockets {
+            if let Err(error) = socket.shutdown(Shutdown::Both) {
+                tracing::warn!(%error, "a listener on the virtual address stays open until its task runs");
+            }
+        }
         self.lower(&open.addresses);
         self.moved = Instant::now();
         tracing::info!(addresses = ?open.addresses, "virtual address removed");

@@ -36,6 +36,7 @@ pub use link::{is_down, is_local};
 pub use netlink::Netlink;
 pub use segment::{Frame, Segment};
 
+use socket2::Socket;
 use std::io;
 use std::net::IpAddr;
 use std::pin::Pin;
@@ -55,11 +56,12 @@ pub trait Guard: Send + Sync + 'static {
 
 /// Opens the listeners on the address.
 pub trait Stage: Send + Sync + 'static {
-    /// Opens all listeners on `addresses`, or none. They close when `until` is cancelled.
+    /// Opens all listeners on `addresses`, or none. They close when `until` is cancelled. Returns duplicates of those
+    /// that products use, so that the holder can shut them down even if the tasks that serve them are stuck.
     ///
     /// # Errors
     /// When an address cannot be used, for example because its former holder still uses it.
-    fn open(&self, addresses: &[IpAddr], until: CancellationToken) -> io::Result<()>;
+    fn open(&self, addresses: &[IpAddr], until: CancellationToken) -> io::Result<Vec<Socket>>;
 }
 
 /// The state of the holder, for status, metrics and events.

@@ -201,6 +201,7 @@ impl Kernel {
             }
             Call::Kill { pid, signal } => self.signal(pid, signal)?,
             Call::Listen(address) => self.network.listen(host, address),
+            Call::StopListening(address) => self.network.stop_listening(host, address),
             Call::Connect(address) => self.network.connect(host, address, &mut self.timeline)?,
             Call::Open(device) => self.network.lan.open(host, device)?,
             Call::Netlink => self.network.lan.serve_netlink(host, self.timeline.now)?,

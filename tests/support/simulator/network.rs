@@ -89,6 +89,10 @@ impl Network {
         self.listeners.entry(address).or_default().insert(host);
     }
 
+    pub fn stop_listening(&mut self, host: HostId, address: SocketAddrV4) {
+        self.listeners.entry(address).or_default().remove(&host);
+    }
+
     /// The hosts that listen on `address`, if there are several among those that `count`.
     pub fn rivals(
         &mut self,

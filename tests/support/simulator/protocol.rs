@@ -66,6 +66,8 @@ pub enum Call {
     /// The response to [`Reply::Raise`].
     SignalHandled,
     Listen(SocketAddrV4),
+    /// The caller has shut its listener down, which may stay open.
+    StopListening(SocketAddrV4),
     /// The caller has connected its socket to [`Namespace::switch`].
     Connect(SocketAddrV4),
     /// The caller has connected a socket to [`Namespace::devices`].

@@ -37,9 +37,9 @@ impl Guard for Node {
 }
 
 impl Stage for Node {
-    fn open(&self, _: &[IpAddr], stop: CancellationToken) -> io::Result<()> {
+    fn open(&self, _: &[IpAddr], stop: CancellationToken) -> io::Result<Vec<Socket>> {
         self.0.lock().listening = Some(stop);
-        Ok(())
+        Ok(Vec::new())
     }
 }
 

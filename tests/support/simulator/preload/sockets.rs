@@ -3,7 +3,7 @@
 use crate::connection::{HOST, NAMESPACE, call, or_exit};
 use crate::fail;
 use libc::{c_int, c_void, sockaddr, sockaddr_in, sockaddr_un, socklen_t};
-use rustix::net::sockopt::set_socket_send_buffer_size;
+use rustix::net::sockopt::{set_socket_send_buffer_size, socket_acceptconn};
 use rustix::net::{SocketFlags, SocketType};
 use simulator::protocol::{CONNECT_PADDING, Call, Device, SEND_BUFFER, unix_socket};
 use std::net::SocketAddrV4;
@@ -68,6 +68,19 @@ unsafe extern "C" fn bind(fd: c_int, address: *const sockaddr, length: socklen_t
     }
     call(Call::Listen(address));
     0
+}
+
+#[unsafe(no_mangle)]
+unsafe extern "C" fn shutdown(fd: c_int, how: c_int) -> c_int {
+    let socket = BorrowedFd::borrow_raw(fd);
+    if socket_acceptconn(socket) == Ok(true)
+        && let Ok(address) = rustix::net::getsockname(socket).and_then(SocketAddrV4::try_from)
+    {
+        call(Call::StopListening(address));
+        // Unlike a TCP listener, a Unix one would then be ready for ever, and accept nothing.
+        return 0;
+    }
+    real!(shutdown(fd, how))
 }
 
 #[unsafe(no_mangle)]
