@@ -17,6 +17,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
+use store::{OpenImage, StoreHandle};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -109,9 +110,13 @@ impl Node {
     }
 
     pub async fn start_running(&self) -> anyhow::Result<()> {
+        self.start_with(OpenImage::default()).await
+    }
+
+    pub async fn start_with(&self, image: OpenImage) -> anyhow::Result<()> {
         let _starting = self.starting.token();
         *self.older.lock() = None;
-        let running = Running::start(&self.process).await?;
+        let running = Running::start(&self.process, image).await?;
         let member = running.member.clone();
         *self.running.lock() = Some(running);
         self.member.send_replace(Some(member));
@@ -120,15 +125,21 @@ impl Node {
 
     /// The caller must not hold the member.
     pub async fn stop_running(&self, why: &str) {
+        self.stop_with(why, StoreHandle::close).await;
+    }
+
+    /// The same with another way to close the store, whose result it returns.
+    pub async fn stop_with<T: Default + Send + 'static>(&self, why: &str, close: fn(&StoreHandle) -> T) -> T {
         if self.serves() {
             self.process.metrics.lost_address("stop");
         }
         self.process.ledger.off(why);
         self.member.send_replace(None);
         let running = self.running.lock().take();
-        if let Some(running) = running {
-            running.shutdown().await;
-        }
+        let closed = match running {
+            Some(running) => running.shutdown(close).await,
+            None => T::default(),
+        };
         let ports = self.retired_ports.lock().take();
         if let Some((stop, tasks)) = ports {
             stop.cancel();
@@ -137,6 +148,7 @@ impl Node {
                 tracing::warn!("the web UI of the retired node did not close within {CLOSE:?}");
             }
         }
+        closed
     }
 
     /// Stops in order, for the end of the process.

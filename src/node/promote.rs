@@ -14,6 +14,7 @@ use proto::admin::{PromoteRequest, PromotionStakes};
 use raft::{Branch, Replica};
 use std::sync::Arc;
 use std::time::Instant;
+use store::{OpenImage, StoreHandle};
 
 /// `ha promote`.
 pub async fn promote(
@@ -46,12 +47,12 @@ pub async fn promote(
 pub async fn take_over(node: &Node, peer: &str) -> Result<(), AdminError> {
     let Some(takeover) = promote::takeover(&*node.need_member()?, peer)? else { return Ok(()) };
     let _starting = node.starting.token();
-    let replica = stop(node).await?;
+    let (replica, image) = stop(node).await?;
     if takeover.needs_last_election && !replica.was_elected_last() {
         drop(replica);
-        return node.start_running().await.map_err(internal);
+        return node.start_with(image).await.map_err(internal);
     }
-    start_in(node, replica, &takeover.change, &Progress::channel().0).await?;
+    start_in(node, (replica, image), &takeover.change, &Progress::channel().0).await?;
     tracing::warn!(node = peer, "the other node is lost; this node serves alone");
     Ok(())
 }
@@ -90,23 +91,30 @@ async fn go_to(node: &Node, change: &Change, progress: &Progress) -> Result<(), 
     start_in(node, stop(node).await?, change, progress).await
 }
 
-/// Returns the stopped replica.
-async fn stop(node: &Node) -> Result<Arc<Replica>, AdminError> {
+/// A stopped replica, and the image of its store. Reading that again would take a second for 100,000 instances.
+type Stopped = (Arc<Replica>, OpenImage);
+
+async fn stop(node: &Node) -> Result<Stopped, AdminError> {
     let replica = node.need_member()?.replica.clone();
     let peers = replica.status().peers.into_iter();
     let contacts = peers.filter_map(|peer| Some((peer.info.name, Instant::now().checked_sub(peer.last_contact?)?)));
     node.earlier_contacts.lock().extend(contacts);
-    node.stop_running("this node goes to another epoch of the cluster").await;
-    Ok(replica)
+    let image = node.stop_with("this node goes to another epoch of the cluster", StoreHandle::close_except_image).await;
+    Ok((replica, image))
 }
 
-async fn start_in(node: &Node, replica: Arc<Replica>, change: &Change, progress: &Progress) -> Result<(), AdminError> {
+async fn start_in(
+    node: &Node,
+    (replica, image): Stopped,
+    change: &Change,
+    progress: &Progress,
+) -> Result<(), AdminError> {
     // A leader that is cut off, or whose disk hangs, has the address until the lease that this node has renewed ends.
     let lease = replica.lease_left();
     drop(replica);
     tokio::time::sleep(lease).await;
     let decided = change.begin(node.data_dir());
-    let started = node.start_running().await;
+    let started = node.start_with(image).await;
     decided.map_err(internal)?;
     started.map_err(internal)?;
     progress.step(format!("Serving in epoch {}...", change.epoch_counter));

@@ -30,6 +30,7 @@ use product::ProductContext;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
+use store::{OpenImage, StoreHandle};
 use tokio::sync::watch;
 use tokio_util::task::TaskTracker;
 use vip::{HookControl, Stage};
@@ -48,12 +49,12 @@ pub struct Running {
 impl Running {
     /// # Errors
     /// When the store cannot be opened, the port for Raft or products is in use, or the identity cannot be used. Then nothing runs.
-    pub async fn start(process: &Process) -> Result<Self> {
+    pub async fn start(process: &Process, image: OpenImage) -> Result<Self> {
         let tasks = TaskTracker::new();
         let connector = probe::peer_connector()?;
         let Process { config, clock, host, ledger, .. } = process;
         let member =
-            LocalMember::start(config.load_full(), clock.clone(), host.clone(), ledger.clone(), &tasks).await?;
+            LocalMember::start(config.load_full(), clock.clone(), host.clone(), ledger.clone(), &tasks, image).await?;
         ledger.on(member.ledger());
         last_address::record(&member.config);
         let mut running = Self { member: Arc::new(member), upstream: None, tasks };
@@ -61,7 +62,7 @@ impl Running {
             && let Err(error) = running.run_data_node(process)
         {
             ledger.off("this node could not start");
-            running.shutdown().await;
+            running.shutdown(StoreHandle::close).await;
             return Err(error);
         }
         // The caller may be a page.
@@ -225,8 +226,8 @@ impl Running {
         self.spawn(|member| task(member, with));
     }
 
-    /// Ends all parts, starting with the address, and waits for them.
-    pub async fn shutdown(self) {
+    /// Ends all parts, starting with the address, and waits for them. Returns the result of `close`, if it has one in time.
+    pub async fn shutdown<T: Default + Send + 'static>(self, close: fn(&StoreHandle) -> T) -> T {
         let Self { member, upstream, tasks } = self;
         let replica = member.replica.clone();
         let store = member.store.clone();
@@ -237,13 +238,14 @@ impl Running {
             tasks.wait().await;
             replica.shutdown().await;
             // This blocks until the last write of the image.
-            if tokio::task::spawn_blocking(move || store.close()).await.is_err() {
-                tracing::error!("the store did not close cleanly");
-            }
+            tokio::task::spawn_blocking(move || close(&store)).await
         };
-        if tokio::time::timeout(SHUTDOWN, ended).await.is_err() {
-            tracing::error!("the running part did not end within {SHUTDOWN:?}");
+        match tokio::time::timeout(SHUTDOWN, ended).await {
+            Ok(Ok(closed)) => return closed,
+            Ok(Err(_)) => tracing::error!("the store did not close cleanly"),
+            Err(_) => tracing::error!("the running part did not end within {SHUTDOWN:?}"),
         }
+        T::default()
     }
 }
 

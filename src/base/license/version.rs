@@ -228,6 +228,12 @@ impl State {
         self.data_version() >= 12
     }
 
+    /// Whether all nodes expect the short wait of a pair's standby.
+    #[must_use]
+    pub fn has_short_takeover(&self) -> bool {
+        self.data_version() >= 12
+    }
+
     /// Whether all nodes support secrets of [`crate::MAX_LONG_SECRET`] bytes.
     #[must_use]
     pub fn has_long_secrets(&self) -> bool {

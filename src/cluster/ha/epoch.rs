@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use store::{Epoch, Store, StoreOptions};
+use store::{Epoch, OpenImage, Store};
 
 /// This file in the data directory describes a change of epoch that has been decided but not completed.
 const CHANGE: &str = "epoch.json";
@@ -112,7 +112,11 @@ impl Change {
     }
 
     /// Completes the change. After a crash, it can run again and does the rest.
-    async fn carry_out(&self, data_dir: &Path) -> Result<()> {
+    async fn carry_out(&self, data_dir: &Path, image: &mut OpenImage) -> Result<()> {
+        if !self.aside.is_empty() {
+            // Only closed files can be set aside.
+            *image = OpenImage::default();
+        }
         let mut file = NodeFile::load(data_dir)?;
         let mut splits = self.splits.clone();
         match self.how {
@@ -120,12 +124,12 @@ impl Change {
                 if !self.aside.is_empty() {
                     set_aside(data_dir, self, Keep::Copy).await?;
                 }
-                let (index, last_command) = go_on_alone(data_dir, &file).await?;
+                let (index, last_command) = go_on_alone(data_dir, &file, image).await?;
                 let at = if self.at == NO_LOSS { last_command } else { self.at };
                 splits.push(Split { counter: self.epoch_counter, index, at: Some(at) });
             }
             How::Kept => {
-                let (index, _) = go_on_alone(data_dir, &file).await?;
+                let (index, _) = go_on_alone(data_dir, &file, image).await?;
                 splits.push(Split { counter: self.epoch_counter, index, at: None });
             }
             How::FromOthers => {
@@ -151,9 +155,9 @@ impl Change {
 }
 
 /// Makes this node the only voter. Returns the last log entry before this, and the time of the last command.
-async fn go_on_alone(data_dir: &Path, file: &NodeFile) -> Result<(u64, Millis)> {
+async fn go_on_alone(data_dir: &Path, file: &NodeFile, image: &mut OpenImage) -> Result<(u64, Millis)> {
     let store = data_dir.join(STORE);
-    let alone = Store::split_off(&store, StoreOptions::default(), file.node_id);
+    let alone = Store::split_off(&store, image, file.node_id);
     let last = alone.await.context("making this node the only voter")?;
     // There is no other node to copy from.
     remove_leftover(&data_dir.join(REJOINING))?;
@@ -178,11 +182,11 @@ async fn set_aside(data_dir: &Path, change: &Change, store: Keep) -> Result<()> 
 ///
 /// # Errors
 /// When it cannot be completed. The next start tries again.
-pub(crate) async fn finish(data_dir: &Path) -> Result<()> {
+pub(crate) async fn finish(data_dir: &Path, image: &mut OpenImage) -> Result<()> {
     let path = data_dir.join(CHANGE);
     let Some(change) = read_whole::<Change>(&path)? else { return Ok(()) };
     tracing::warn!(epoch = change.epoch_counter, why = change.why, "changing to another epoch");
-    change.carry_out(data_dir).await.with_context(|| format!("going to epoch {}", change.epoch_counter))
+    change.carry_out(data_dir, image).await.with_context(|| format!("going to epoch {}", change.epoch_counter))
 }
 
 /// Another node that has served at the same time. Neither node knows what the other has granted.
@@ -428,8 +432,8 @@ mod tests {
             if crash > 3 {
                 NodeFile { epoch_counter: 5, epoch_id: change.epoch_id.clone(), ..node() }.save(data).unwrap();
             }
-            finish(data).await.unwrap();
-            finish(data).await.unwrap();
+            finish(data, &mut OpenImage::default()).await.unwrap();
+            finish(data, &mut OpenImage::default()).await.unwrap();
             let now = NodeFile::load(data).unwrap();
             assert_eq!((now.epoch_counter, now.epoch_id), (LATER.counter, format!("{:032x}", LATER.id)));
             assert!(rejoining(data) && Life::load(data).is_none());
@@ -452,7 +456,7 @@ mod tests {
         write_whole(data, REJOINING, &"why").unwrap();
         write_whole(data, CONFLICT, &Conflict { node_id: 1, name: "a".into(), counter: 4, yields: true }).unwrap();
         Change::after(4, How::Kept, "then".into(), "b was kept".into()).begin(data).unwrap();
-        finish(data).await.unwrap();
+        finish(data, &mut OpenImage::default()).await.unwrap();
         let now = NodeFile::load(data).unwrap();
         assert!(now.epoch_counter == 5 && now.epoch_id != node().epoch_id && now.epoch_id.len() == 32);
         assert_eq!(Conflict::load(data).unwrap(), None);

@@ -45,11 +45,17 @@ impl Drop for Turn<'_> {
 }
 
 impl Replica {
-    /// Whether this node has won the last election that it knows. In a pair, the other node then does not lead.
+    /// The winner of the last election that this node knows, if it has one.
+    #[must_use]
+    pub fn last_elected(&self) -> Option<u64> {
+        let vote = self.vote();
+        vote.committed.then_some(vote.leader_id.node_id)
+    }
+
+    /// Whether that is this node. In a pair, the other node then does not lead.
     #[must_use]
     pub fn was_elected_last(&self) -> bool {
-        let vote = self.vote();
-        vote.committed && vote.leader_id.node_id == self.options.node_id
+        self.last_elected() == Some(self.options.node_id)
     }
 
     /// Makes this leader the only voter of a pair. The caller must know that the other node does not take over.

@@ -5,6 +5,7 @@ use super::changes::{Changes, Pace};
 use super::clock::CLOCK_TOLERANCE_MS;
 use super::fact::SealedFact;
 use super::failure::Failure;
+use super::losses::Losses;
 use super::peer::{Connect, Lane, NodeReport, Peer, PeerError, Refusal};
 use super::probing::{Outcome, Probe, Probing, Target};
 use super::removal::Removal;
@@ -139,6 +140,7 @@ pub struct Peers {
     lacking: RwLock<BTreeMap<u64, (Option<LogId>, Instant)>>,
     /// For each peer whose last report is missing: why, and since when.
     failures: RwLock<BTreeMap<u64, (Failure, Instant)>>,
+    losses: RwLock<BTreeMap<u64, Losses>>,
     changes: watch::Sender<()>,
     timing: Arc<Timing>,
 }
@@ -150,6 +152,7 @@ impl Peers {
             clocks: ArcSwap::default(),
             lacking: RwLock::default(),
             failures: RwLock::default(),
+            losses: RwLock::default(),
             changes,
             timing,
         })
@@ -208,6 +211,15 @@ impl Peers {
             target: Target::Raft,
             outcome: Outcome::Fails(view.info.cluster_address.clone()),
         }));
+        probing
+    }
+
+    /// Adds the losses on the cluster network.
+    pub(super) fn with_losses(&self, mut probing: Probing) -> Probing {
+        let now = Instant::now().into_std();
+        let losses = self.losses.read();
+        let counts = losses.iter().map(|(node, losses)| ((*node, Target::Raft), losses.count(now)));
+        probing.losses.extend(counts.filter(|(_, count)| *count > 0));
         probing
     }
 
@@ -386,11 +398,13 @@ impl Peers {
                 view.clock_offset_ms = clock_offset_ms;
                 view.round_trip = round_trip;
                 let arrived = Instant::now().into_std();
+                self.losses.write().entry(id).or_default().note_response(round_trip, arrived);
                 self.timing.note_promise(id, report.stretch, asked..arrived);
                 view.report = Some((report, arrived));
                 (view.trouble, view.removal, view.branch) = (None, None, None);
             }
             Err(error) => {
+                self.losses.write().entry(id).or_default().note_silence();
                 let trouble = Some(error.to_string());
                 // This node may not learn that it must give up its data. Log it once, not after each request.
                 if matches!(error, PeerError::Refused(Refusal::Unreadable { .. })) && view.trouble != trouble {

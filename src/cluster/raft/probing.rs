@@ -1,6 +1,7 @@
 //! The part of a report with which nodes probe each other from outside. `ha` makes and judges it.
 
 use super::proto as pb;
+use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
 
 /// Where a node can be probed, and what it has seen of the others.
@@ -17,6 +18,8 @@ pub struct Probing {
     /// Hosts on its public link that are no nodes, while it does not reach another node there.
     pub neighbours: Vec<Ipv4Addr>,
     pub probes: Vec<Probe>,
+    /// The signs of lost packets on its ways to the other nodes. See [`crate::Losses`].
+    pub losses: BTreeMap<(u64, Target), u32>,
     /// The addresses in its node file, which may be DNS names.
     pub public_address: Option<String>,
     pub cluster_address: Option<String>,
@@ -63,23 +66,44 @@ pub enum Outcome {
 /// So many neighbours are asked.
 pub const MAX_NEIGHBOURS: usize = 3;
 
+impl From<Target> for pb::Target {
+    fn from(target: Target) -> Self {
+        match target {
+            Target::Product => Self::Product,
+            Target::VirtualAddress => Self::VirtualAddress,
+            Target::Admin => Self::Admin,
+            Target::Neighbours => Self::Neighbours,
+            Target::Route => Self::Route,
+            Target::Raft => Self::Raft,
+        }
+    }
+}
+
+impl Target {
+    const fn read(target: pb::Target) -> Option<Self> {
+        Some(match target {
+            pb::Target::Unspecified => return None,
+            pb::Target::Product => Self::Product,
+            pb::Target::VirtualAddress => Self::VirtualAddress,
+            pb::Target::Admin => Self::Admin,
+            pb::Target::Neighbours => Self::Neighbours,
+            pb::Target::Route => Self::Route,
+            pb::Target::Raft => Self::Raft,
+        })
+    }
+}
+
 impl From<Probing> for pb::Probing {
     fn from(probing: Probing) -> Self {
         let probe = |Probe { node, target, outcome }| pb::Probe {
             node,
-            target: match target {
-                Target::Product => pb::Target::Product,
-                Target::VirtualAddress => pb::Target::VirtualAddress,
-                Target::Admin => pb::Target::Admin,
-                Target::Neighbours => pb::Target::Neighbours,
-                Target::Route => pb::Target::Route,
-                Target::Raft => pb::Target::Raft,
-            }
-            .into(),
+            target: pb::Target::from(target).into(),
             wavers: outcome == Outcome::Wavers,
             failure: if let Outcome::Fails(why) = outcome { Some(why) } else { None },
         };
+        let loss = |((node, target), count)| pb::Loss { node, target: pb::Target::from(target).into(), count };
         Self {
+            losses: probing.losses.into_iter().map(loss).collect(),
             product: probing.product.map(|address| address.to_string()),
             virtual_address: probing.virtual_address.map(|address| address.to_string()),
             public_address: probing.public_address,
@@ -96,19 +120,13 @@ impl From<Probing> for pb::Probing {
 impl From<pb::Probing> for Probing {
     fn from(probing: pb::Probing) -> Self {
         let probe = |probe: pb::Probe| {
-            let target = match probe.target() {
-                pb::Target::Unspecified => return None,
-                pb::Target::Product => Target::Product,
-                pb::Target::VirtualAddress => Target::VirtualAddress,
-                pb::Target::Admin => Target::Admin,
-                pb::Target::Neighbours => Target::Neighbours,
-                pb::Target::Route => Target::Route,
-                pb::Target::Raft => Target::Raft,
-            };
+            let target = Target::read(probe.target())?;
             let answers = if probe.wavers { Outcome::Wavers } else { Outcome::Answers };
             Some(Probe { node: probe.node, target, outcome: probe.failure.map_or(answers, Outcome::Fails) })
         };
+        let loss = |loss: &pb::Loss| Some(((loss.node, Target::read(loss.target())?), loss.count));
         Self {
+            losses: probing.losses.iter().filter_map(loss).collect(),
             product: probing.product.and_then(|address| address.parse().ok()),
             virtual_address: probing.virtual_address.and_then(|address| address.parse().ok()),
             public_address: probing.public_address,

@@ -177,7 +177,7 @@ impl Replica {
     /// The probes of this node.
     #[must_use]
     pub fn probing(&self) -> Option<Probing> {
-        (self.options.probing)().map(|probing| self.guard.with_slow_disk(probing))
+        (self.options.probing)().map(|probing| self.peers.with_losses(self.guard.with_slow_disk(probing)))
     }
 
     /// Why a peer does not answer, and for how long it has not.

@@ -84,7 +84,8 @@ pub(super) fn reporter(
             trouble: trouble(&metrics, &guard, &options, &peers),
             digests: view.digests(),
             stretch: guard.timing.promised(),
-            probing: (options.probing)().map(|probing| peers.with_silent(guard.with_slow_disk(probing))),
+            probing: (options.probing)()
+                .map(|probing| peers.with_silent(peers.with_losses(guard.with_slow_disk(probing)))),
             keys: view.state().members().filter(|m| !m.is_retired()).map(|m| (m.node_id, m.key_hash)).collect(),
         }
     })

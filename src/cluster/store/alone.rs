@@ -2,7 +2,7 @@
 
 use super::open::{Store, StoreOptions};
 use super::types::{Entry, LeaderId, LogId, NodeInfo, TypeConfig, Vote};
-use super::{LogStore, Machine};
+use super::{LogStore, Machine, OpenImage};
 use license::Millis;
 use openraft::storage::{RaftLogReader, RaftLogStorage, RaftLogStorageExt};
 use openraft::{EntryPayload, Membership, StorageHelper};
@@ -17,13 +17,14 @@ impl Store {
     ///
     /// Raft does not allow this: if two nodes do it with the same log, their logs differ. The caller must have started
     /// a new epoch, so that they do not accept each other again. Returns the index of the last entry before, and the
-    /// time of the last command in the log, applied or not.
+    /// time of the last command in the log, applied or not. Uses `image`, and leaves the image open in it.
     ///
     /// # Errors
     /// When the store cannot be opened or written, or `node_id` is no member.
-    pub async fn split_off(dir: &Path, options: StoreOptions, node_id: u64) -> io::Result<(u64, Millis)> {
+    pub async fn split_off(dir: &Path, image: &mut OpenImage, node_id: u64) -> io::Result<(u64, Millis)> {
         let dir = dir.to_owned();
-        let opened = tokio::task::spawn_blocking(move || Self::open(&dir, options)).await?;
+        let kept = std::mem::take(image);
+        let opened = tokio::task::spawn_blocking(move || Self::reopen(&dir, StoreOptions::default(), kept)).await?;
         let (mut log, mut machine, handle) = opened?;
         let done = async {
             let mut helper = StorageHelper::<TypeConfig, _, _>::new(&mut log, &mut machine).with_id(node_id);
@@ -34,7 +35,7 @@ impl Store {
             Ok((last, unapplied.unwrap_or_else(|| handle.state().now())))
         };
         let done = done.await;
-        tokio::task::spawn_blocking(move || handle.close()).await?;
+        *image = tokio::task::spawn_blocking(move || handle.close_except_image()).await?;
         done
     }
 
@@ -118,8 +119,9 @@ mod tests {
         store_of_voters(dir.path(), &[1, 2, 3]).await;
         // A repetition after a crash has the same result.
         for times in 1..3 {
-            Store::split_off(dir.path(), StoreOptions::default(), 1).await.unwrap();
-            let (mut log, mut machine, handle) = Store::open(dir.path(), StoreOptions::default()).unwrap();
+            let mut image = OpenImage::default();
+            Store::split_off(dir.path(), &mut image, 1).await.unwrap();
+            let (mut log, mut machine, handle) = Store::reopen(dir.path(), StoreOptions::default(), image).unwrap();
             let mut helper = StorageHelper::<TypeConfig, _, _>::new(&mut log, &mut machine).with_id(1);
             let known = helper.get_membership().await.unwrap();
             let effective = known.effective().membership();
@@ -137,7 +139,7 @@ mod tests {
     async fn a_node_that_is_not_a_member_is_refused() {
         let dir = tempfile::tempdir().unwrap();
         store_of_voters(dir.path(), &[2, 3]).await;
-        let error = Store::split_off(dir.path(), StoreOptions::default(), 1).await.unwrap_err();
+        let error = Store::split_off(dir.path(), &mut OpenImage::default(), 1).await.unwrap_err();
         assert!(error.to_string().contains("not a member"), "{error}");
         let (mut log, _machine, handle) = Store::open(dir.path(), StoreOptions::default()).unwrap();
         assert_eq!(log.get_log_state().await.unwrap().last_log_id.unwrap().index, 0);

@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use std::collections::HashSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::mpsc::{Receiver, RecvTimeoutError};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender};
 use std::time::{Duration, Instant};
 use tokio::sync::oneshot;
 
@@ -34,14 +34,30 @@ pub(super) enum Order {
     /// There are many commands to replay, so write the image now.
     Wake,
     /// Replaces the whole image.
-    Replace {
-        state: Arc<State>,
-        position: Position,
-        done: oneshot::Sender<Result<(), String>>,
-    },
+    Replace { state: Arc<State>, position: Position, done: oneshot::Sender<Result<(), String>> },
     /// Writes the pending changes and replies.
     Flush(oneshot::Sender<()>),
-    Stop,
+    /// Writes the pending changes, and hands the image over.
+    Stop(Sender<OpenImage>),
+}
+
+/// The image of a closed store, with its state still in memory. The next store in the same directory takes it, instead
+/// of reading all records again. It may be empty, and closes the image when it is dropped.
+#[derive(Default)]
+pub struct OpenImage(Option<(Image, Position, Arc<State>)>);
+
+impl OpenImage {
+    pub(super) fn take(mut self) -> Option<(Image, Position, State)> {
+        self.0.take().map(|(image, position, state)| (image, position, Arc::unwrap_or_clone(state)))
+    }
+}
+
+impl Drop for OpenImage {
+    fn drop(&mut self) {
+        if let Some((image, ..)) = self.0.take() {
+            image.close();
+        }
+    }
 }
 
 pub(super) struct Imager {
@@ -67,7 +83,6 @@ impl Imager {
                 self.health.measure(self.dir.root());
                 measured = Instant::now();
             }
-            let stop = matches!(order, Ok(Order::Stop) | Err(RecvTimeoutError::Disconnected));
             let due = !matches!(order, Err(RecvTimeoutError::Timeout)) || written.elapsed() >= self.interval;
             if due {
                 // Reports the failure before the order is dropped, so that the waiting caller sees it.
@@ -86,13 +101,23 @@ impl Imager {
                     }
                 }
                 Ok(Order::Flush(done)) => drop(done.send(())),
-                Ok(Order::Wake | Order::Stop) | Err(_) => {}
-            }
-            if stop {
-                self.image.take().into_iter().for_each(Image::close);
-                return;
+                // If nobody receives the image, it is closed here.
+                Ok(Order::Stop(next)) => return drop(next.send(self.into_open_image())),
+                Err(RecvTimeoutError::Disconnected) => return drop(self.into_open_image()),
+                Ok(Order::Wake) | Err(RecvTimeoutError::Timeout) => {}
             }
         }
+    }
+
+    fn into_open_image(self) -> OpenImage {
+        let (state, position) = {
+            let pending = self.pending.lock();
+            (pending.state.clone(), pending.position.clone())
+        };
+        // openraft may apply entries until its last task has ended.
+        let is_current = position == self.written;
+        let image = OpenImage(self.image.map(|image| (image, position, state)));
+        if is_current { image } else { OpenImage::default() }
     }
 
     fn write(&mut self) -> Result<(), ImageError> {

@@ -24,6 +24,7 @@ pub use codec::{Batch, CodecError, Epoch};
 pub use error::StoreError;
 pub use health::StoreHealth;
 pub use image::Position;
+pub use imager::OpenImage;
 pub use inspect::{ImageReport, Inspection, inspect};
 pub use log::{LogReader, LogReport, LogStore};
 pub use machine::{FetchSnapshot, Machine, SnapshotBuilder, StateDigest};

@@ -4,7 +4,7 @@ use super::dir::DataDir;
 use super::error::StoreError;
 use super::health::{Health, StoreHealth};
 use super::image::{Image, ImageError, Position, set_aside};
-use super::imager::{Imager, Order, Pending};
+use super::imager::{Imager, OpenImage, Order, Pending};
 use super::log::{CACHE_BYTES, LogOptions, LogStore, SEGMENT_BYTES};
 use super::machine::{FetchSnapshot, Machine, Shared, StateDigest, has_unknown_key};
 use super::metrics::StoreMetrics;
@@ -91,6 +91,15 @@ impl Store {
     /// # Errors
     /// See [`StoreError`]. Each message contains the next step.
     pub fn open(dir: &Path, options: StoreOptions) -> Result<(LogStore, Machine, StoreHandle), StoreError> {
+        Self::reopen(dir, options, OpenImage::default())
+    }
+
+    /// As [`Self::open`], with the image that the last store in `dir` has left open.
+    pub fn reopen(
+        dir: &Path,
+        options: StoreOptions,
+        image: OpenImage,
+    ) -> Result<(LogStore, Machine, StoreHandle), StoreError> {
         let dir = Arc::new(DataDir::open(dir)?);
         let health = Arc::new(Health::new(options.disk_reserve_bytes));
         let metrics = Arc::new(StoreMetrics::default());
@@ -102,7 +111,8 @@ impl Store {
         };
         let (log, log_thread) = LogStore::open(&dir.log(), log_options, metrics.clone(), health.clone(), dir.clone())?;
         let snapshots = Snapshots::open(dir.snapshots(), health.clone(), options.auth.clone())?;
-        let (image, position, state) = open_image(&dir, options.image_cache_bytes, &snapshots, &log)?;
+        let (image, position, state) =
+            image.take().map_or_else(|| open_image(&dir, options.image_cache_bytes, &snapshots, &log), Ok)?;
         if let Some(applied) = &position.applied {
             log.covered(applied.index);
         }
@@ -337,9 +347,22 @@ impl StoreHandle {
     /// Writes the image a last time, ends all threads and releases the directory. Call it after openraft has shut down.
     /// Blocks.
     pub fn close(&self) {
+        let (nobody, _) = channel();
+        self.end_threads(nobody);
+    }
+
+    /// As [`Self::close`], for a caller that will [reopen](Store::reopen) the directory unchanged.
+    #[must_use]
+    pub fn close_except_image(&self) -> OpenImage {
+        let (sender, image) = channel();
+        self.end_threads(sender);
+        image.try_recv().unwrap_or_default()
+    }
+
+    fn end_threads(&self, next: Sender<OpenImage>) {
         let Some(Threads { image, log }) = self.threads.lock().take() else { return };
         // The thread may have ended already.
-        let _ = self.orders.send(Order::Stop);
+        let _ = self.orders.send(Order::Stop(next));
         self.end_image(image);
         self.log.stop();
         let _ = log.join();
@@ -369,7 +392,7 @@ mod tests {
         store.shared.health.fail("the disk is gone".to_owned());
         assert!(flush.await.unwrap().is_err());
         tokio::task::spawn_blocking(move || stuck.close()).await.unwrap();
-        store.orders.send(Order::Stop).unwrap();
+        store.orders.send(Order::Stop(channel().0)).unwrap();
         sound.join().unwrap();
     }
 }

@@ -9,7 +9,9 @@ use crate::products::Products;
 use crate::setup::Access;
 use crate::story::Story;
 use crate::world::{PRIVATE_NETWORK, SECOND, World, control, note, spawn};
-use crate::{Options, clocks, disasters, durability, history, leases, names, partitions, queue, setup, unattended};
+use crate::{
+    Options, clocks, disasters, durability, history, leases, losses, names, partitions, queue, setup, unattended,
+};
 use anyhow::{Context, Result, ensure};
 use clap::ValueEnum;
 use futures::future::try_join_all;
@@ -66,7 +68,7 @@ pub enum Episode {
     TwoRooms,
     /// A standby loses only the cluster network, and an operator tries to promote it
     BlockedClusterPort,
-    /// The standby of a pair loses packets for 45 s
+    /// One node loses packets for over a minute, and then its cable fails
     LossyLink,
     /// All data disks are lost, and a backup is restored
     Restore,
@@ -98,7 +100,7 @@ impl Episode {
     }
 
     pub const fn needs_pair(self) -> bool {
-        matches!(self, Self::TwoRooms | Self::LossyLink)
+        matches!(self, Self::TwoRooms)
     }
 }
 
@@ -167,7 +169,7 @@ pub async fn run(options: &Options) -> Result<()> {
             Episode::ColdSnapshot => partitions::cold_snapshot(world).await?,
             Episode::TwoRooms => partitions::two_rooms(world).await?,
             Episode::BlockedClusterPort => partitions::blocked_cluster_port(world).await?,
-            Episode::LossyLink => partitions::lossy_link(world).await?,
+            Episode::LossyLink => losses::lossy_link(world).await?,
             Episode::Restore => disasters::restore(world).await?,
             Episode::RestoreBesideOriginal => disasters::restore_beside_original(world).await?,
             Episode::OldImage => disasters::old_image(world).await?,

@@ -14,6 +14,7 @@ mod faults;
 mod gaps;
 mod history;
 mod leases;
+mod losses;
 mod moments;
 mod names;
 mod node;
@@ -73,6 +74,9 @@ struct Options {
     /// The binary under test. Default: the one of the same build
     #[arg(long)]
     binary: Option<PathBuf>,
+    /// The binary of an older release for the first node, as during an upgrade
+    #[arg(long)]
+    older: Option<PathBuf>,
 }
 
 impl Options {

@@ -2,7 +2,9 @@
 
 use crate::dns;
 use crate::moments::Moment;
-use crate::world::{LOG_MARK, PRIVATE_NETWORK, PUBLIC_NETWORK, SECOND, command, control, licraft, note};
+use crate::world::{
+    BINARY, LOG_MARK, OLDER_BINARY, PRIVATE_NETWORK, PUBLIC_NETWORK, SECOND, command_of, control, licraft, note,
+};
 use anyhow::{Context, Result, ensure};
 use proto::admin::alerts_client::AlertsClient;
 use proto::admin::cluster_client::ClusterClient;
@@ -139,7 +141,9 @@ impl Node {
             note(format!("start {self}"));
             control(Control::Number(self.host, self.number.get()));
             self.may_fail.set(self.disk_full.get() || self.lacks_store.get());
-            let mut command = command(&format!("node --config {self}.toml"));
+            let is_older = self.host == 1 && std::fs::exists(OLDER_BINARY)?;
+            let mut command =
+                command_of(if is_older { OLDER_BINARY } else { BINARY }, &format!("node --config {self}.toml"));
             command.env(HOST_VARIABLE, self.host.to_string()).envs(environment.clone()).stderr(Stdio::piped());
             let mut child = command.spawn()?;
             self.pid.send_replace(child.id().and_then(|id| Pid::from_raw(id.cast_signed())));

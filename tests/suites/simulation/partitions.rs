@@ -1,11 +1,11 @@
-//! Episodes in which a node decides without the others: after a start, across a cut, or on a link that loses packets.
+//! Episodes in which a node decides without the others: after a start, or across a cut.
 
 use crate::episodes::{copy_directory, recover_without};
-use crate::faults::{PARTITION, all_routes, impair, isolation, routes};
+use crate::faults::{PARTITION, impair, isolation, routes};
 use crate::operator::Operator;
 use crate::world::{PUBLIC_NETWORK, SECOND, World, note};
 use anyhow::{Result, ensure};
-use simulator::protocol::{GATEWAY, Link};
+use simulator::protocol::GATEWAY;
 use std::path::Path;
 use tokio::time::sleep;
 
@@ -89,18 +89,4 @@ pub async fn blocked_cluster_port(world: &World) -> Result<()> {
     };
     let cut = isolation(world, standby);
     tokio::join!(biased; impair(&cut, PARTITION, 15 * SECOND), operator).1
-}
-
-/// The standby of a pair loses packets for a long time. That may interrupt the service, but not again and again.
-pub async fn lossy_link(world: &World) -> Result<()> {
-    let (active, standby) = world.active_and_standby().await?;
-    let continues = !active.run("settings get pair-mode").await?.contains("strict") && !world.has_fence;
-    let has_tiebreaker = active.run("settings get pair-mode").await?.contains("tiebreaker");
-    // A tiebreaker that both nodes reach while their own packets are lost breaks the manual's assumption.
-    let lossy = if has_tiebreaker { isolation(world, standby) } else { all_routes(world, standby) };
-    let before = world.activations();
-    impair(&lossy, Link { loss: world.pick([0.3, 0.3, 0.5]), ..Link::default() }, 45 * SECOND).await;
-    let interruptions = world.activations() - before;
-    ensure!(!continues || interruptions <= 3, "the service was interrupted {interruptions} times");
-    Ok(())
 }

@@ -1,6 +1,6 @@
 //! Runs seeds, one on each CPU at a time, and reports those that fail.
 
-use crate::world::{BINARY, CLIENT_HOST, LOG_MARK};
+use crate::world::{BINARY, CLIENT_HOST, LOG_MARK, OLDER_BINARY};
 use crate::{Options, agents, moments, story};
 use anyhow::{Context, Result, anyhow, ensure};
 use rustix::thread::{CpuSet, sched_getaffinity, sched_setaffinity};
@@ -65,6 +65,7 @@ fn work(cpu: usize, options: &Options, totals: &Totals) -> Result<()> {
             let mut replay = options.arguments(seed);
             replay.extend(options.story.iter().map(|story| format!("--story={}", story.display())));
             replay.extend(options.binary.iter().map(|binary| format!("--binary={}", binary.display())));
+            replay.extend(options.older.iter().map(|binary| format!("--older={}", binary.display())));
             println!(
                 "{excerpt}Seed {seed} failed at {:.3} s: {error:#}\nReplay: tests/simulate {} --trace\n",
                 outcome.simulated.as_secs_f64(),
@@ -95,6 +96,10 @@ fn simulate(options: &Options, seed: u64) -> Result<(Outcome, String)> {
     std::os::unix::fs::symlink(binary, directory.path().join(BINARY))?;
     std::os::unix::fs::symlink(this.with_file_name("libpreload.so"), directory.path().join("preload.so"))?;
     std::os::unix::fs::symlink(&this, directory.path().join(agents::PROGRAM))?;
+    if let Some(older) = &options.older {
+        let older = older.canonicalize().with_context(|| format!("{} is missing", older.display()))?;
+        std::os::unix::fs::symlink(older, directory.path().join(OLDER_BINARY))?;
+    }
     for path in &options.story {
         std::fs::copy(path, directory.path().join(story::FILE))
             .with_context(|| format!("reading {}", path.display()))?;

@@ -16,7 +16,8 @@
 //! - `NODES moves NUMBER`, `announces`, `resolver down`: new addresses, their DNS records, a dead resolver until
 //!   `resolver healthy`.
 //! - `NODES freezes`, `clock SECONDS`, `syncs MILLISECONDS`, `loses public`, `loses private`, `loses both`,
-//!   `cannot-send-to NODES`, `cannot-reach NODE`, `is-away MILLISECONDS`, `drops PERCENT %`, `meets-impostor`,
+//!   `cannot-send-to NODES`, `cannot-reach NODE`, `is-away MILLISECONDS`, `meets-impostor`,
+//!   `drops PERCENT % public|private|both in|out|both`,
 //!   `stalls`, `commands fail`, `commands lie`, `blocks PORT from NODES`; `gateway dies`, `products miss NODE`: faults
 //!   that last until `heal`. An impostor is a second machine with the gateway's address.
 //! - `fence takes SECONDS`, `add takes SECONDS`, `remove takes SECONDS`: sets how long the fence command or a hook
@@ -34,9 +35,9 @@ use crate::dns::{self, Resolver};
 use crate::faults::{PARTITION, all_routes, isolation, public_routes, routes};
 use crate::node::{Node, Outage};
 use crate::notifications::Channel;
-use crate::operator;
 use crate::setup::{DISK_LATENCY, PairMode};
 use crate::world::{PRIVATE_NETWORK, PUBLIC_NETWORK, REPORT_LIMIT, World, control, note, output};
+use crate::{losses, operator};
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use clap::ValueEnum;
 use proto::admin::ClusterState;
@@ -67,6 +68,10 @@ struct Stage<'a> {
     channel: Channel,
 }
 
+fn parse<T: ValueEnum>(word: &str) -> Result<T> {
+    T::from_str(word, false).map_err(|error| anyhow!(error))
+}
+
 impl Story {
     pub fn load() -> Result<Option<Self>> {
         if !std::fs::exists(FILE)? {
@@ -80,15 +85,18 @@ impl Story {
 
     /// The first line is `TOPOLOGY ACCESS [PAIR-MODE] [fence]`.
     pub fn options(&self, options: &Options) -> Result<Options> {
-        fn parse<T: ValueEnum>(word: &str) -> Result<Option<T>> {
-            T::from_str(word, false).map(Some).map_err(|error| anyhow!(error))
-        }
         let words = Vec::from_iter(self.0.first().context("the story is empty")?.split(' '));
         let [topology, access, ref rest @ ..] = words[..] else { bail!("the story names no cluster") };
-        let pair =
-            rest.iter().find(|word| **word != "fence").map_or(Ok(Some(PairMode::Continue)), |word| parse(word))?;
+        let pair = Some(rest.iter().find(|word| **word != "fence").map_or(Ok(PairMode::Continue), |word| parse(word))?);
         let fence = Some(rest.contains(&"fence"));
-        Ok(Options { topology: parse(topology)?, access: parse(access)?, pair, fence, episodes: 0, ..options.clone() })
+        Ok(Options {
+            topology: Some(parse(topology)?),
+            access: Some(parse(access)?),
+            pair,
+            fence,
+            episodes: 0,
+            ..options.clone()
+        })
     }
 
     pub async fn tell(&self, world: &World) -> Result<()> {
@@ -214,8 +222,12 @@ impl<'a> Stage<'a> {
                 self.impair(isolation(world, node), distant);
             }
             "drops" => {
-                let lossy = Link { loss: rest.trim_end_matches(" %").parse::<f64>()? / 100.0, ..Link::default() };
-                self.impair(all_routes(world, node), lossy);
+                let [percent, "%", networks, direction] = Vec::from_iter(rest.split(' '))[..] else {
+                    bail!("expected PERCENT % NETWORKS DIRECTION")
+                };
+                world.gaps.lose_sight();
+                let lossy = Link { loss: percent.parse::<f64>()? / 100.0, ..Link::default() };
+                self.impair(losses::routes(world, node, parse(networks)?, parse(direction)?), lossy);
             }
             "meets-impostor" => self.begin(Control::Impostor(host, true), Control::Impostor(host, false)),
             "cannot-reach" => {

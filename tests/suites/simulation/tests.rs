@@ -57,6 +57,13 @@ mod simulation {
     }
 
     #[test]
+    fn the_node_with_the_better_link_serves() {
+        for setup in ["--pair=tiebreaker --fence=false", "--topology=witness"] {
+            simulate(&format!("1 --seeds={} --episodes=1 --episode=lossy-link {setup}", seeds(1, 12)));
+        }
+    }
+
+    #[test]
     fn old_data_never_wins() {
         for episode in ["old-node-returns", "cold-snapshot", "two-rooms", "blocked-cluster-port"] {
             simulate(&format!("1 --seeds=2 --episodes=1 --episode={episode} --pair=continue"));

@@ -29,6 +29,8 @@ pub const PUBLIC_NETWORK: u8 = 0;
 pub const PRIVATE_NETWORK: u8 = 1;
 pub const VIP: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::new(10, PUBLIC_NETWORK, 0, 100), 443);
 pub const BINARY: &str = "./licraft";
+/// It exists only with `--older`.
+pub const OLDER_BINARY: &str = "./licraft-older";
 /// Separates a node's name from its log line in the trace.
 pub const LOG_MARK: &str = " | ";
 pub const SECOND: Duration = Duration::from_secs(1);
@@ -243,7 +245,11 @@ pub fn control(control: Control) {
 
 /// `licraft` with arguments that are separated by spaces.
 pub fn command(arguments: &str) -> Command {
-    let mut command = Command::new(BINARY);
+    command_of(BINARY, arguments)
+}
+
+pub fn command_of(binary: &str, arguments: &str) -> Command {
+    let mut command = Command::new(binary);
     command.args(arguments.split_whitespace()).stdin(Stdio::null()).kill_on_drop(true);
     command
 }

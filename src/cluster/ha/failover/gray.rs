@@ -1,5 +1,6 @@
 //! Gray failures: the leader runs, but cannot do its work, so it hands over to another node. It detects a disk that
-//! hangs, an interface that is down, a listener that no longer answers, and a public network that others find dead.
+//! hangs, an interface that is down, a listener that no longer answers, a public network that others find dead, and a link
+//! that loses packets.
 
 use super::brake::Brake;
 use super::probation::Probation;
@@ -125,6 +126,7 @@ impl<'a> Watcher<'a> {
         // Another machine that claims the address would claim it from the next node, too.
         let move_helps = since.elapsed() >= FRESH_PROBES && is_reached && self.sightings.present_stranger().is_none();
         let trouble = this.trouble.clone().filter(lasts).or_else(|| facts.unreached(this).filter(|_| move_helps));
+        let trouble = trouble.or_else(|| facts.lossy_link(this).filter(|_| facts.doubt(successor).is_none()));
         let is_braked = since.elapsed() < self.brake.wait(facts.failed_takeover(successor).is_some());
         let trouble = if trying_address || is_braked { None } else { trouble };
         if trouble.is_none() && !this.leaves() {
@@ -152,8 +154,10 @@ impl<'a> Watcher<'a> {
         let Some(info) = self.replica.membership().members().remove(&successor.id) else { return false };
         let asked = tokio::time::timeout(self.replica.timing().lease(), self.replica.ask(successor.id, &info)).await;
         let facts = look(self.replica);
-        let has_problem = facts.this().is_some_and(|this| this.trouble.is_some() || facts.unreached(this).is_some());
-        matches!(asked, Ok(Ok(_))) && has_problem
+        let has_problem = |this: &Member| {
+            this.trouble.is_some() || facts.unreached(this).is_some() || facts.lossy_link(this).is_some()
+        };
+        matches!(asked, Ok(Ok(_))) && facts.this().is_some_and(has_problem)
     }
 }
 

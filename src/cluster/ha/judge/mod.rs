@@ -8,6 +8,7 @@
 mod alone;
 mod facts;
 mod ingress;
+mod loss;
 mod pair;
 mod problem;
 mod reach;

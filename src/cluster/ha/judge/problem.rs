@@ -16,6 +16,7 @@ pub(crate) enum Problem {
     Trouble(String),
     Differs,
     SlowDisk(String),
+    LossyLink(String),
     /// It answers, but a few changes do not arrive.
     Starves(String),
     /// Products do not reach it.
@@ -44,6 +45,7 @@ impl fmt::Display for Problem {
             Self::Offline => f.write_str("is offline"),
             Self::Trouble(why)
             | Self::SlowDisk(why)
+            | Self::LossyLink(why)
             | Self::Unreached(why)
             | Self::BrokenLink(why)
             | Self::Distant(why) => {
@@ -78,6 +80,7 @@ impl Facts {
             member.trouble.clone().map(Problem::Trouble),
             member.differs.then_some(Problem::Differs),
             member.slow_disk().map(|why| Problem::SlowDisk(why.to_owned())),
+            self.lossy_link(member).map(Problem::LossyLink),
             self.distance(member).map(Problem::Distant),
             member.starves().then(|| Problem::Starves(member.lag())),
             self.unreached(member).map(Problem::Unreached),

@@ -153,6 +153,7 @@ impl Facts {
             match observer.probe(member.id, target) {
                 Some(Outcome::Answers) => return Some(Outcome::Answers),
                 Some(Outcome::Wavers) => wavers = true,
+                Some(Outcome::Fails(_)) if observer.has_worse_link() => wavers = true,
                 // Its own problem may be the cause.
                 Some(Outcome::Fails(why)) if observer.trouble.is_none() => {
                     failure.get_or_insert(why);
@@ -177,7 +178,7 @@ impl Facts {
     #[must_use]
     pub fn doubt(&self, member: &Member) -> Option<String> {
         let pending = || (self.reach(member) == Reach::Pending).then(|| "is being checked".to_owned());
-        let problem = self.unreached(member).or_else(|| self.broken_link(member));
+        let problem = self.lossy_link(member).or_else(|| self.unreached(member)).or_else(|| self.broken_link(member));
         problem.map(|why| format!("has a problem: {why}")).or_else(pending)
     }
 }

@@ -77,6 +77,10 @@ pub struct PairReport {
     pub peer_has_fence: bool,
     /// Whether the lost peer says at its product port that it may run its fence command.
     pub peer_may_fence: bool,
+    /// How often the tiebreaker, or else a router, has lately missed a request of this node and answered a later one.
+    pub lost_requests: u32,
+    /// Whether that shows that its link is bad, and the peer's is not.
+    pub has_worse_link: bool,
 }
 
 /// Whether a node can make changes without its peer.

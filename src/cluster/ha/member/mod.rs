@@ -34,7 +34,7 @@ use pki::tls::{Expected, NodeTls};
 use raft::{NodeReport, Pace, Replica, ReplicaOptions, Role, StoreParts, Transport};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
-use store::{NodeInfo, Store, StoreHandle, StoreOptions};
+use store::{NodeInfo, OpenImage, Store, StoreHandle, StoreOptions};
 use tokio_rustls::TlsConnector;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -94,8 +94,9 @@ impl LocalMember {
         host: Arc<Host>,
         records: Arc<dyn Ledger>,
         holders: &TaskTracker,
+        mut image: OpenImage,
     ) -> Result<Self> {
-        epoch::finish(&config.data_dir).await?;
+        epoch::finish(&config.data_dir, &mut image).await?;
         let identity = Arc::new(NodeIdentity::load(&config.data_dir)?);
         optional(crate::identity::join_key::forget(&config.data_dir, &identity));
         epoch::note_epoch(&config.data_dir, &identity.file)?;
@@ -123,8 +124,8 @@ impl LocalMember {
         let connector = peer_connector()?;
         let set_aside = if rejoining { optional(set_aside::list(&config.data_dir)).pop() } else { None };
         let set_aside = set_aside.map(|aside| aside.name);
-        let (store, replica) =
-            start_replica(&config, &identity, node_tls.clone(), &health, ingress.clone(), &own_report, host).await?;
+        let sources = ReportSources { health: &health, ingress: ingress.clone(), own_report: &own_report, host };
+        let (store, replica) = start_replica(&config, &identity, node_tls.clone(), sources, image).await?;
         let last_change_at_start = store.state().now();
         let redirects = Redirects::load(&config.data_dir, &replica);
         started.get_or_init(|| Arc::downgrade(&replica));
@@ -345,14 +346,20 @@ fn expected(state: &State, me: u64, learning: bool, node: u64, reports: impl FnO
     }
 }
 
+/// The sources of what a replica reports about its node.
+struct ReportSources<'a> {
+    health: &'a Arc<Health>,
+    ingress: Arc<Ingress>,
+    own_report: &'a Arc<OwnReport>,
+    host: Arc<Host>,
+}
+
 async fn start_replica(
     config: &Config,
     identity: &NodeIdentity,
     tls: NodeTls,
-    health: &Arc<Health>,
-    ingress: Arc<Ingress>,
-    own_report: &Arc<OwnReport>,
-    host: Arc<Host>,
+    ReportSources { health, ingress, own_report, host }: ReportSources<'_>,
+    image: OpenImage,
 ) -> Result<(StoreHandle, Arc<Replica>)> {
     let file = &identity.file;
     let auth = identity.sealer.clone().map(|s| Arc::new(s) as Arc<dyn BatchAuth>);
@@ -396,7 +403,7 @@ async fn start_replica(
     NodeIdentity::check_store(&config.data_dir, &config.data_dir.join("raft"))?;
     let (dir, store_options) = (config.data_dir.join("raft"), StoreOptions { auth, ..StoreOptions::default() });
     // This blocks while the end of the log is applied.
-    let opened = tokio::task::spawn_blocking(move || Store::open(&dir, store_options)).await?;
+    let opened = tokio::task::spawn_blocking(move || Store::reopen(&dir, store_options, image)).await?;
     let (mut log, mut machine, store) = opened.context("opening the store")?;
     Store::commit_own_entries(&mut log, &mut machine, me).await.context("reading the end of the log")?;
     NodeIdentity::note_store(&config.data_dir)?;

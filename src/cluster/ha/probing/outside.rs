@@ -5,7 +5,7 @@ use super::probe::{PEER_PATIENCE, answers_as_a_product, connects, product_port};
 use crate::observation::health::Health;
 use config::{Config, NodeRole, VipDriver};
 use futures::future::join_all;
-use raft::{MAX_NEIGHBOURS, Outcome, Pace, Probe, Replica, Target, Timing};
+use raft::{Losses, MAX_NEIGHBOURS, Outcome, Pace, Probe, Replica, Target, Timing};
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::{Duration, Instant};
@@ -30,6 +30,7 @@ struct Series {
     failed: Option<Instant>,
     /// The start and the reason of the failures since the last answer.
     failing: Option<(Instant, String)>,
+    losses: Losses,
 }
 
 impl Series {
@@ -125,7 +126,7 @@ impl<'a> Prober<'a> {
                 Target::Admin => connects(*address).await,
                 _ => answers_as_a_product(connector, *address, patience).await,
             };
-            (*key, *address, result)
+            (*key, *address, result.map(|()| began.elapsed()))
         }));
         let neighbours = async {
             let since = lost.filter(|since| rare || since.elapsed() < NEWS)?;
@@ -138,20 +139,34 @@ impl<'a> Prober<'a> {
         };
         let (results, neighbours) = tokio::join!(probes, neighbours);
         let me = (self.replica.options().node_id, Target::Neighbours);
-        let neighbours = neighbours.map(|result| (me, SocketAddr::new(self.config.address, 0), result));
+        let neighbours =
+            neighbours.map(|result| (me, SocketAddr::new(self.config.address, 0), result.map(|()| Duration::ZERO)));
+        let busy = self.replica.probing_of_data_nodes().into_iter().filter(|(_, probing)| probing.busy);
+        let busy: Vec<u64> = busy.map(|(node, _)| node).collect();
         for (key, address, result) in results.into_iter().chain(neighbours) {
-            let series =
-                self.series.entry(key).or_insert(Series { address, answered: None, failed: None, failing: None });
+            let new = Series { address, answered: None, failed: None, failing: None, losses: Losses::default() };
+            let series = self.series.entry(key).or_insert(new);
             match result {
-                Ok(()) => (series.answered, series.failing) = (Some(Instant::now()), None),
+                Ok(round_trip) => {
+                    series.answered = Some(Instant::now());
+                    series.failing = None;
+                    series.losses.note_response(round_trip, Instant::now());
+                }
                 Err(why) => {
+                    series.losses.note_silence();
                     series.failed = Some(Instant::now());
                     series.failing = Some((series.failing.take().map_or(began, |(since, _)| since), why));
                 }
             }
+            // Its late responses say nothing about its link.
+            if busy.contains(&key.0) {
+                series.losses = Losses::default();
+            }
         }
         let probes = self.outcomes();
+        let losses = self.series.iter().map(|(key, series)| (*key, series.losses.count(Instant::now())));
         self.health.publish(self.replica, |probing| {
+            probing.losses = losses.filter(|((_, target), count)| *target == Target::Product && *count > 0).collect();
             probing.probes = probes;
             probing.neighbours.retain(|_| lost.is_some());
         });

@@ -275,6 +275,7 @@ pub(super) fn about_members(facts: &Facts, absent: &BTreeMap<u64, Diagnosis>, ha
                 (format!("{name} cannot store changes"), true, "Run `licraft ha status`.".to_owned())
             }
             Problem::Probation(_) => (format!("the contact with {name} is not steady"), true, step()?),
+            Problem::LossyLink(_) => (format!("{name} {problem}"), facts.has_one_copy(), step()?),
             Problem::Unreached(_) | Problem::Distant(_) | Problem::FailedTakeover(_) => {
                 (format!("{name} {problem}"), false, step()?)
             }

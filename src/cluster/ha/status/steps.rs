@@ -115,6 +115,9 @@ pub(super) fn for_problem(
             ),
             None => Step::implied(advice(Remedy::Wait)),
         },
+        Problem::LossyLink(_) => {
+            Step::new([advice(Remedy::CheckNetwork)], format!("Check the cable and the switch port of {name}."))
+        }
         Problem::Starves(_) => Step::new([advice(Remedy::CheckNetwork)], CHECK_PRIVATE),
         Problem::Unreached(_) if has_vip && is_misplaced(member) => for_misplaced_vip(judged, member),
         Problem::Unreached(_) => {

@@ -54,6 +54,8 @@ struct World {
     mode: PairMode,
     patience: Duration,
     has_fence: bool,
+    is_upgraded: bool,
+    lower_id: usize,
     now: Instant,
     next_heartbeat: Instant,
     /// When a heartbeat was last acknowledged.
@@ -79,8 +81,18 @@ impl World {
             sent: Vec::new(),
         };
         let nodes = [node(ms(70)), node(ms(310))];
-        let mut world =
-            Self { mode, patience, has_fence, now, next_heartbeat: now, contact: now, nodes, faults: Vec::new() };
+        let mut world = Self {
+            mode,
+            patience,
+            has_fence,
+            is_upgraded: true,
+            lower_id: ACTIVE,
+            now,
+            next_heartbeat: now,
+            contact: now,
+            nodes,
+            faults: Vec::new(),
+        };
         world.run(ms(3_000));
         assert!(world.nodes.iter().all(|node| node.report.pair.as_ref().unwrap().is_ready));
         world
@@ -164,8 +176,10 @@ impl World {
             patience: self.patience,
             has_fence: self.has_fence,
             leads: id == ACTIVE,
+            follows_peer: id == STANDBY,
+            is_upgraded: self.is_upgraded,
             is_leader: id == ACTIVE,
-            has_lower_id: id == ACTIVE,
+            has_lower_id: id == self.lower_id,
             is_needed: true,
             needs_peer: true,
             peer_has_all: true,
@@ -241,9 +255,11 @@ fn no_node_continues_or_is_promoted_plainly_after_the_other_one_has_continued() 
     use Fault::{ClusterCut, Frozen, Rooms, TiebreakerDown, Unplugged};
     let finer = if std::env::var_os("LICRAFT_TEST_ALL").is_some() { 6 } else { 2 };
     let mut winners = [0; 2];
-    for (mode, patience) in [(PairMode::Continue, Duration::ZERO), (TIEBREAKER, Duration::ZERO), (TIEBREAKER, MODERATE)]
-    {
-        let world = World::new(mode, patience, false);
+    let fast = World::new(TIEBREAKER, Duration::ZERO, false);
+    let during_upgrade = World { is_upgraded: false, ..fast.clone() };
+    let moderate = World::new(TIEBREAKER, MODERATE, false);
+    for world in [World::new(PairMode::Continue, Duration::ZERO, false), fast, during_upgrade, moderate] {
+        let patience = world.patience;
         let step = (ms(140) + patience / 4) / finer;
         let starts = (0..).map(|n| step * n).take_while(|start| *start < ms(4_000) + 3 * patience);
         let near_the_gap = (0..7 * finer).map(|n| patience + ms(250) + ms(130) * n / finer);
@@ -269,9 +285,9 @@ fn the_survivor_continues_as_soon_as_its_mode_promises() {
         (PairMode::Strict, Duration::ZERO, false, [None, None]),
         (PairMode::Continue, Duration::ZERO, false, [None, Some(ms(1_800))]),
         (PairMode::Continue, Duration::ZERO, true, [None, None]),
-        (TIEBREAKER, Duration::ZERO, false, [Some(ms(3_900)), Some(ms(1_800))]),
-        (TIEBREAKER, Duration::ZERO, true, [Some(ms(3_900)), Some(ms(1_800))]),
-        (TIEBREAKER, MODERATE, false, [Some(ms(9_400)), Some(ms(5_500))]),
+        (TIEBREAKER, Duration::ZERO, false, [Some(ms(2_700)), Some(ms(1_800))]),
+        (TIEBREAKER, Duration::ZERO, true, [Some(ms(2_700)), Some(ms(1_800))]),
+        (TIEBREAKER, MODERATE, false, [Some(ms(8_200)), Some(ms(5_500))]),
     ];
     for (mode, patience, has_fence, limits) in cases {
         let world = World::new(mode, patience, has_fence);
@@ -284,6 +300,15 @@ fn the_survivor_continues_as_soon_as_its_mode_promises() {
                 }
             }
         }
+    }
+}
+
+#[test]
+fn the_standby_keeps_the_waits_of_the_last_release_until_the_upgrade_is_finished() {
+    for (lower_id, earliest) in [(STANDBY, ms(2_900)), (ACTIVE, ms(3_350))] {
+        let world = World { is_upgraded: false, lower_id, ..World::new(TIEBREAKER, Duration::ZERO, false) };
+        let (id, after) = world.winner(&[(Fault::Off(ACTIVE), Duration::ZERO, FOR_EVER)]).unwrap();
+        assert!(id == STANDBY && after >= earliest, "{after:?}");
     }
 }
 

@@ -1,6 +1,8 @@
 //! One node's ear on the public link: for the virtual IP, and for hosts whose answers show that its network works.
 
+use super::gauge::Gauge;
 use super::responders::Responders;
+use super::times::ROUND;
 use super::view::{Heard, Orders, Responder, Round};
 use crate::judge::Standing;
 use config::{Config, VipDriver};
@@ -62,10 +64,17 @@ pub(super) struct Link<'a> {
     was_withheld: bool,
     peer_answered: Option<Instant>,
     responders: Option<Responders>,
+    gauge: Option<Gauge>,
 }
 
 fn is_due(last: Option<Instant>, every: Duration) -> bool {
     last.is_none_or(|at| at.elapsed() >= every)
+}
+
+fn note_request(gauge: &mut Option<Gauge>, host: IpAddr) {
+    if let Some(gauge) = gauge.as_mut().filter(|gauge| gauge.host == host) {
+        gauge.note_request(Instant::now());
+    }
 }
 
 impl<'a> Link<'a> {
@@ -85,6 +94,7 @@ impl<'a> Link<'a> {
             was_withheld: false,
             peer_answered: None,
             responders: None,
+            gauge: None,
         }
     }
 
@@ -104,12 +114,19 @@ impl<'a> Link<'a> {
         {
             self.responders = Some(Responders::new(tiebreaker));
         }
+        let third_party = addresses.tiebreaker.or_else(|| self.present().find(|host| self.is_router(*host)));
+        if self.gauge.as_ref().map(|gauge| gauge.host) != third_party {
+            self.gauge = third_party.map(Gauge::new);
+        }
         let mut responders = addresses.tiebreaker.and(self.responders.as_mut());
         for frame in frames {
             match frame {
                 Frame::Claims(address) => heard.claim |= Some(address) == vip,
                 Frame::Owns { address, .. } if Some(address) == vip => heard.holder = true,
                 Frame::Owns { address, hardware, is_reply: true } => {
+                    if let Some(gauge) = self.gauge.as_mut().filter(|gauge| gauge.host == address) {
+                        gauge.note_answer(now);
+                    }
                     if Some(address) == addresses.peer {
                         self.peer_answered = Some(now);
                         heard.peer = vip.is_some();
@@ -137,6 +154,7 @@ impl<'a> Link<'a> {
         {
             heard.tiebreaker |= responders.confirm();
         }
+        heard.lost_requests = self.gauge.as_ref().map_or(0, |gauge| gauge.losses.count(now));
         if heard.any_host {
             // One lost packet must not move the watch to a host that may be gone.
             self.chances = 2;
@@ -212,7 +230,26 @@ impl<'a> Link<'a> {
         let Some((segment, vip)) = &self.segment else { return Ok(()) };
         // An answer vouches for the claim, so no request is sent if the claim was not.
         vip.filter(|_| round.claims).map(|vip| segment.claim(vip)).transpose()?;
-        host.map_or(Ok(()), |host| segment.ask_urgently(host))
+        let Some(host) = host else { return Ok(()) };
+        segment.ask_urgently(host)?;
+        note_request(&mut self.gauge, host);
+        Ok(())
+    }
+
+    /// Asks the third party if nothing else has, and often while either node `has_losses`. Returns when that is due again.
+    pub fn measure(&mut self, has_losses: bool) -> Option<Instant> {
+        if self.watches {
+            return None;
+        }
+        let (segment, _) = self.segment.as_ref()?;
+        let gauge = self.gauge.as_mut()?;
+        if is_due(gauge.asked, if has_losses { ROUND } else { CHECK }) {
+            // At the pace of a watch, so these requests need not delay a claim.
+            let sent = if has_losses { segment.ask_urgently(gauge.host) } else { segment.ask(gauge.host) };
+            sent.inspect_err(|error| tracing::debug!(%error, "the public link could not be measured")).ok()?;
+            gauge.note_request(Instant::now());
+        }
+        if has_losses { gauge.asked.map(|asked| asked + ROUND) } else { None }
     }
 
     /// The routers, the peer, and only then workstations. The first host that answers is asked again.
@@ -244,6 +281,7 @@ impl<'a> Link<'a> {
         if let Some(responders) = self.responders.as_mut().filter(|_| addresses.tiebreaker.is_some()) {
             needs_control = responders.start_round();
             (0..responders.requests()).try_for_each(|_| segment.ask(responders.tiebreaker))?;
+            note_request(&mut self.gauge, responders.tiebreaker);
             // Until the peer has answered too, this node cannot take over.
             if let Some(peer) = addresses.peer
                 && responders.is_unknown()
@@ -261,6 +299,7 @@ impl<'a> Link<'a> {
                 neighbour.asked = Some(now);
             }
             sent?;
+            note_request(&mut self.gauge, *address);
             needs_control = true;
         }
         addresses.peer.filter(|_| needs_control).map_or(Ok(()), |peer| segment.ask(peer))

@@ -3,6 +3,7 @@
 mod agreement;
 #[cfg(test)]
 mod exhaustive;
+mod gauge;
 mod link;
 mod readmission;
 mod responders;
@@ -20,7 +21,7 @@ use link::{Addresses, Link};
 use operations::PairMode;
 use parking_lot::Mutex;
 use raft::{Pace, PeerView, Probing};
-use readmission::Readmission;
+use readmission::{Readmission, has_worse_link};
 use rules::Rules;
 use std::io::ErrorKind;
 use std::net::{IpAddr, SocketAddr};
@@ -87,6 +88,8 @@ impl<'a> Pair<'a> {
             patience: replica.timing().extended(Duration::ZERO),
             has_fence: config.fence.is_some(),
             leads,
+            follows_peer: replica.last_elected() == Some(peer.id),
+            is_upgraded: self.local.state().has_short_takeover(),
             is_leader,
             has_lower_id: this.id < peer.id,
             // A standby in the middle of a change may have missed its last entry.
@@ -116,11 +119,13 @@ impl<'a> Pair<'a> {
             report.has_spare_fence = view.has_fence && !orders.fences;
         });
         self.link.send(&addresses, &orders);
+        let has_losses = heard.lost_requests > 0 || view.peer_pair().is_some_and(|pair| pair.lost_requests > 0);
+        let next_view = self.link.measure(has_losses).map_or(orders.next_view, |due| due.min(orders.next_view));
         *own_report.neighbours.lock() = self.link.answering();
         replace(&self.shared.won, orders.has_won.then(|| (peer.id, peer.name.clone())));
         replace(&self.shared.lost_port, port.filter(|_| orders.watches));
         self.is_watching = orders.watches;
-        if lease_left.is_zero() { orders.next_view } else { orders.next_view.min(view.now + lease_left) }
+        if lease_left.is_zero() { next_view } else { next_view.min(view.now + lease_left) }
     }
 
     fn addresses(&self, setting: PairMode, probing: Option<&Probing>, port: Option<SocketAddr>) -> Addresses {
@@ -207,7 +212,7 @@ async fn withhold_vote(local: &LocalMember, shared: &Shared, readmission: &mut R
     let _excuse = local.excused.excuse(id);
     let outcome = || {
         let votes = look(&local.replica).votes(id);
-        let is_overtaken = shared.won.borrow().is_some() || !local.replica.was_elected_last();
+        let is_overtaken = shared.won.borrow().is_some() || !local.replica.was_elected_last() || has_worse_link(local);
         (!votes || is_overtaken).then_some(votes)
     };
     if local.wait_for(GIVE_UP_VOTE, outcome).await == Some(false) {

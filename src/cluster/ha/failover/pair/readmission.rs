@@ -1,5 +1,7 @@
 //! When a standby with a bad link loses its vote, and when it gets the vote back. Each loss of contact stops the service,
 //! so the contact must have been steady first.
+//!
+//! If the bad link is the active node's own, the standby keeps its vote, so that the service can move there.
 
 use crate::member::LocalMember;
 use crate::observation::facts::look;
@@ -45,7 +47,7 @@ impl Readmission {
             let now = Instant::now();
             let Some(peer) = look(replica).peer().map(|peer| peer.id) else { continue };
             let is_strict = PairMode::of(local.state().settings()) == PairMode::Strict;
-            if !is_strict && is_late_soon(replica, peer).await {
+            if !is_strict && is_late_soon(replica, peer).await && !has_worse_link(local) {
                 // The lapse counts as a loss, so the period is that of a relapse.
                 self.last = Some((self.period(now), now));
                 return peer;
@@ -60,7 +62,7 @@ impl Readmission {
         own_report.publish(replica, |report| report.probation_seconds = Some(period.as_secs()));
         let mut steadiness = Steadiness::new(Instant::now());
         let mut changes = replica.changes(Pace::Prompt);
-        while steadiness.gathered < period {
+        while steadiness.gathered < period && !has_worse_link(local) {
             let facts = look(replica);
             let Some(peer) = facts.peer().filter(|peer| peer.id == id && !facts.votes(id)) else { break };
             let is_fit = peer.is_able() && peer.slow_disk().is_none() && !own_report.get().distant.contains_key(&id);
@@ -71,6 +73,10 @@ impl Readmission {
         own_report.publish(replica, |report| report.probation_seconds = None);
         self.last = Some((period, Instant::now()));
     }
+}
+
+pub(super) fn has_worse_link(local: &LocalMember) -> bool {
+    local.own_report.get().pair.is_some_and(|pair| pair.has_worse_link)
 }
 
 /// Waits until this node has stopped serving without a hand-over, and serves again.

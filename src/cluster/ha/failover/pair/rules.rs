@@ -3,8 +3,9 @@
 
 use super::agreement::{Agreement, Terms};
 use super::times::{
-    ANSWER, CLAIM, CLOSE_WATCH, HANDICAP, LINGER, LONGEST_GAP, LONGEST_GAP_BESIDE_0_5, LONGEST_GAP_IN_CLAIM, LOOSE_GAP,
-    LOOSE_ROUND, MISSED_ROUNDS, ROUND, STAGGER, STANDBY_WAIT, UNPLUGGED_WAIT, VIEW, WATCH_AFTER,
+    ANSWER, CLAIM, CLOSE_WATCH, FOLLOWER_WAIT, HANDICAP, LINGER, LONGEST_GAP, LONGEST_GAP_BESIDE_0_5,
+    LONGEST_GAP_IN_CLAIM, LOOSE_GAP, LOOSE_ROUND, MISSED_ROUNDS, ROUND, STAGGER, STANDBY_WAIT, UNPLUGGED_WAIT, VIEW,
+    WATCH_AFTER,
 };
 use super::view::{Orders, Responder, Round, View};
 use crate::judge::{PairReport, Standing};
@@ -95,7 +96,7 @@ impl Rules {
         self.note_end_of_peer(view);
         self.choose_offer(view);
         let obstacle = self.obstacle(view);
-        let may_claim = obstacle.is_none() && self.is_turn(view);
+        let may_claim = obstacle.is_none() && self.turn(view).is_some_and(|turn| view.now >= turn);
         self.claim = if may_claim { self.continue_claim(view, has_answer) } else { None };
         let round = self.start_round(view);
         self.viewed = view.now;
@@ -116,6 +117,8 @@ impl Rules {
             obstacle: self.fallback_obstacle(view).or(obstacle),
             peer_has_fence: view.peer().is_some_and(|peer| peer.has_fence || peer.has_spare_fence),
             peer_may_fence: view.peer_port.fences.is_some_and(|at| view.now - at < LOOSE_GAP && at >= self.phase_began),
+            lost_requests: view.heard.lost_requests,
+            has_worse_link: view.has_worse_link(),
         };
         Orders {
             report,
@@ -312,24 +315,28 @@ impl Rules {
         waits.then(|| format!("the tiebreaker {address} was not answering when it lost {}", view.peer_name))
     }
 
-    fn is_turn(&self, view: &View) -> bool {
-        let Some((mode, stalled_since)) = self.agreement.mode().zip(self.stalled_since) else { return false };
+    /// From when this node may claim, if it may at all.
+    fn turn(&self, view: &View) -> Option<Instant> {
+        let (mode, stalled_since) = self.agreement.mode().zip(self.stalled_since)?;
         // Any other node holds an election instead while its peer can vote.
         let may_act = view.is_leader || (view.leads || mode.tiebreaker().is_some()) && !view.peer_is_able;
         let acts_by_claim = mode != PairMode::Strict && !self.fences(view);
         if !(acts_by_claim && may_act && view.is_needed && view.needs_peer && view.is_able) {
-            return false;
+            return None;
         }
-        let wait = match (view.leads, view.has_lower_id) {
-            (true, _) => Duration::ZERO,
-            (false, true) => STANDBY_WAIT + self.agreement.patience(),
-            (false, false) => STANDBY_WAIT + STAGGER + self.agreement.patience(),
+        let wait = match view {
+            View { leads: true, .. } => Duration::ZERO,
+            // The peer has voted for itself in this term, so it cannot be a follower too.
+            View { follows_peer: true, is_upgraded: true, .. } => FOLLOWER_WAIT + self.agreement.patience(),
+            View { has_lower_id: true, .. } => STANDBY_WAIT + self.agreement.patience(),
+            View { has_lower_id: false, .. } => STANDBY_WAIT + STAGGER + self.agreement.patience(),
         };
         let handicap = HANDICAP + self.agreement.patience();
-        let turn = stalled_since + wait + if view.has_trouble { handicap } else { Duration::ZERO };
+        let turn =
+            stalled_since + wait + if view.has_trouble || view.has_worse_link() { handicap } else { Duration::ZERO };
         // Meanwhile the operator may have promoted the peer, which shows within this time.
         let is_recovering = mode == PairMode::Continue && self.hindered.is_some_and(|at| view.now < at + handicap);
-        view.now >= turn && !is_recovering
+        (!is_recovering).then_some(turn)
     }
 
     /// A node that nobody hears must not claim: its peer could hear the claim all the same, and would then stand back.
@@ -392,7 +399,9 @@ impl Rules {
 
     fn plan_next_view(&self, view: &View) -> Instant {
         let promise_ends = self.proof.map(|at| at + WATCH_AFTER).filter(|end| *end > view.now);
+        let turn = self.turn(view).filter(|turn| *turn > view.now);
         let latest = promise_ends.unwrap_or(view.now + LOOSE_ROUND);
+        let latest = turn.map_or(latest, |turn| latest.min(turn));
         let Some((pace, (_, asked))) = self.pace(view).zip(self.round) else { return latest };
         let look = match self.claim {
             Some(Claim::Running { from, .. }) if from > view.now => (from - view.now).min(VIEW),

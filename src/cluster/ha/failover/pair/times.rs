@@ -24,9 +24,12 @@ pub const CLAIM: Duration = Duration::from_millis(780);
 pub const LONGEST_GAP_IN_CLAIM: Duration = Duration::from_millis(600);
 /// After the lease has ended, the kernel of a frozen node answers for the virtual IP for less than this.
 pub const LINGER: Duration = Duration::from_millis(1_400);
-/// The standby's wait after the lease has ended. By then, an active node that runs has claimed. Grows with the patience.
+/// The wait of a standby that has followed its peer, after the lease has ended. By then, an active node that runs has
+/// claimed. Grows with the patience.
+pub const FOLLOWER_WAIT: Duration = Duration::from_millis(1_130);
+/// The same for a node that knows no leader, or whose peer may have an older release.
 pub const STANDBY_WAIT: Duration = Duration::from_millis(1_600);
-/// The node with the higher id waits this much longer, in case neither has won the last election.
+/// Of such nodes, the one with the higher id waits this much longer.
 pub const STAGGER: Duration = Duration::from_millis(450);
 /// A node waits this much longer if it has a problem, or has just been paused or cut off. Grows with the patience.
 pub const HANDICAP: Duration = Duration::from_secs(3);
@@ -49,8 +52,12 @@ const _: () = {
     assert!(ms(LONGEST_GAP) > 2 * ms(ROUND), "one lost packet must not blind a node");
     assert!(ms(LONGEST_GAP_IN_CLAIM) > 2 * ms(ROUND), "nor must it restart a claim");
     assert!(ms(LONGEST_GAP_IN_CLAIM) < ms(CLAIM), "a claim needs more than its first and its last round");
-    assert!(ms(STANDBY_WAIT) > ms(LINGER), "the standby must not take a frozen node for one that serves");
-    assert!(ms(STANDBY_WAIT) > ms(WATCH_AFTER) + 2 * ms(ROUND), "the standby must see the active node's claim first");
+    assert!(
+        ms(FOLLOWER_WAIT) + ms(CLAIM) > ms(LINGER) + ms(ROUND) + ms(VIEW),
+        "a claim must still probe when only a node that serves would answer"
+    );
+    assert!(ms(FOLLOWER_WAIT) > ms(WATCH_AFTER) + 2 * ms(ROUND), "the standby must see the active node's claim first");
+    assert!(ms(STANDBY_WAIT) > ms(FOLLOWER_WAIT) + ms(ROUND) + ms(VIEW), "a candidate must see its follower's claim");
     assert!(ms(STAGGER) > ms(ROUND) + ms(VIEW), "the later node must see the claim of the earlier one");
     assert!(
         ms(HANDICAP) > ms(STANDBY_WAIT) + ms(STAGGER) + ms(ROUND) + ms(VIEW),

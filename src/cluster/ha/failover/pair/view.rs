@@ -4,6 +4,11 @@ use crate::judge::{PairReport, SelfReport};
 use operations::PairMode;
 use std::time::{Duration, Instant};
 
+/// A link is bad after so many [`Heard::lost_requests`].
+const BAD_LINK: u32 = 4;
+/// It must lose so many times more than the peer's link. Otherwise the third party may be at fault.
+const WORSE: u32 = 3;
+
 /// What a node knows at one moment.
 #[derive(Clone, Debug)]
 pub(super) struct View {
@@ -14,7 +19,11 @@ pub(super) struct View {
     pub has_fence: bool,
     /// Whether this node has won the last election.
     pub leads: bool,
-    /// Whether it has led ever since, without a restart.
+    /// Whether the peer has won it.
+    pub follows_peer: bool,
+    /// Whether both nodes are known to have this release, or a later one.
+    pub is_upgraded: bool,
+    /// Whether this node has led ever since, without a restart.
     pub is_leader: bool,
     pub has_lower_id: bool,
     /// Whether, by its own log, nothing is committed without this node.
@@ -46,6 +55,12 @@ impl View {
 
     pub fn peer_pair(&self) -> Option<&PairReport> {
         self.peer()?.pair.as_ref()
+    }
+
+    /// Whether this node's link loses packets, unlike the peer's. On such a link, the peer's report is often old.
+    pub fn has_worse_link(&self) -> bool {
+        let own = self.heard.lost_requests;
+        own >= BAD_LINK && self.peer_pair().is_some_and(|peer| own > WORSE * peer.lost_requests)
     }
 
     pub fn is_beside_0_5(&self) -> bool {
@@ -80,6 +95,8 @@ pub(super) struct Heard {
     pub other_packets: usize,
     /// The ARP budget has withheld the request of the last round, so no answer is missing.
     pub was_withheld: bool,
+    /// See [`PairReport::lost_requests`].
+    pub lost_requests: u32,
 }
 
 impl Heard {
