@@ -1,10 +1,11 @@
 //! The addresses of the server: those that the operator gave, those that the server has named, and which one is next.
 //!
-//! The operator's addresses are never dropped. They are the way back when all learned ones have changed.
+//! The operator's addresses are the way back when all learned ones have changed. So they are dropped only for those of
+//! another cluster.
 
 use crate::connection::{is_address, url_of};
 use crate::record::Record;
-use crate::{ConnectionString, Core};
+use crate::{ConnectionString, Core, Failure, Now, Waits};
 use input::typed::fingerprints;
 use serde::{Deserialize, Deserializer, Serialize};
 
@@ -25,6 +26,9 @@ pub struct Directory {
     /// Grows when the nodes of the cluster change.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub generation: Option<u64>,
+    /// Tells a server from one that was restored from its backup, which has the same CA.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cluster: Option<String>,
 }
 
 impl Directory {
@@ -49,8 +53,29 @@ impl Directory {
 pub(super) struct Learned {
     pub urls: Vec<String>,
     generation: u64,
+    cluster: Option<String>,
     /// The URL of the last response. A new process starts there.
     last_used: Option<String>,
+    /// The URLs of a connection string that may be for another cluster, until one of them has responded.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    offered: Vec<String>,
+}
+
+impl Learned {
+    fn is_other_cluster(&self, directory: &Directory) -> bool {
+        self.cluster.as_ref().zip(directory.cluster.as_ref()).is_some_and(|(known, named)| known != named)
+    }
+}
+
+/// How a transport may race the addresses for the current request.
+#[doc(hidden)]
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Race {
+    /// The URLs that have not failed in this pass.
+    pub untried: Vec<String>,
+    /// For how many milliseconds the server may hold the request on purpose.
+    pub held_ms: u64,
 }
 
 /// The search for an address that serves. It ends with a trusted response.
@@ -71,10 +96,18 @@ impl Record {
         [&self.tls_ca_pem, self.tls_ca()].into_iter().any(|known| have_common_ca(known, ca))
     }
 
-    /// Takes the URLs of a connection string for the same cluster. They come first, and the earlier ones stay.
+    /// Takes the URLs of a connection string with a known CA. They come first, and the earlier ones stay.
     pub(super) fn add_urls(&mut self, mut given: Vec<String>) {
-        if given.first() != self.urls.first() {
-            self.learned.last_used = None;
+        let learned = &mut self.learned;
+        self.urls.retain(|url| !learned.offered.contains(url));
+        if given.iter().any(|url| self.urls.contains(url) || learned.urls.contains(url)) {
+            if given.first().is_some_and(|first| !self.urls.contains(first)) {
+                learned.last_used = None;
+            }
+            learned.offered.clear();
+        } else {
+            learned.last_used = None;
+            learned.offered.clone_from(&given);
         }
         self.urls.retain(|url| !given.contains(url));
         given.append(&mut self.urls);
@@ -138,6 +171,30 @@ impl Core {
         }
     }
 
+    #[doc(hidden)]
+    #[must_use]
+    pub fn race(&self) -> Race {
+        let mut untried = self.urls();
+        untried.retain(|url| !self.search.tried.contains(url));
+        let held_ms = if let Waits::Answer(round) = &self.waits { self.held_ms(round) } else { 0 };
+        Race { untried, held_ms }
+    }
+
+    /// Notes that the next event comes from `url`, and how other URLs have failed in the same race.
+    #[doc(hidden)]
+    pub fn note_race(&mut self, url: String, others: Vec<(String, Failure, String)>, now: Now) {
+        self.now = now;
+        for (other, failure, why) in others {
+            self.search.current = Some(other.clone());
+            self.note_failure(why);
+            self.search.tried.push(other);
+            if let Waits::Answer(round) = &mut self.waits {
+                round.mismatches += usize::from(failure == Failure::Mismatch);
+            }
+        }
+        self.search.current = Some(url);
+    }
+
     /// Moves on to the next URL. Returns false if all have been tried, so that a new pass begins.
     pub(super) fn next_url(&mut self) -> bool {
         self.search.tried.push(self.url().to_owned());
@@ -148,23 +205,41 @@ impl Core {
         self.search.current.is_some()
     }
 
-    /// Whether to try the other addresses first, because this response comes from an old copy of the server.
+    /// Whether to try the other addresses first, because this response comes from a copy of the server.
     pub(super) fn passes_over(&mut self, directory: &Directory) -> bool {
-        if directory.generation.unwrap_or_default() >= self.record.learned.generation || self.urls().len() < 2 {
+        let learned = &self.record.learned;
+        let is_copy = if learned.is_other_cluster(directory) {
+            // The operator has named that cluster, or it has taken the place of the known one.
+            !learned.offered.iter().chain(&learned.urls).chain(&learned.last_used).any(|url| url == self.url())
+        } else {
+            directory.generation.unwrap_or_default() < learned.generation
+        };
+        if !is_copy || self.urls().len() < 2 {
             return false;
         }
+        self.wait_for_server_at_least(2 * PASS_OVER_OLD_DATA);
         let since = *self.search.saw_old_data.get_or_insert(self.now.uptime);
         self.now.uptime.saturating_sub(since) < PASS_OVER_OLD_DATA.min(self.timeout_ms / 2)
     }
 
     /// Takes the fields of a trusted response from [`Self::url`].
     pub(super) fn learn_addresses(&mut self, directory: &Directory) {
-        let mut urls = directory.urls();
-        if urls.is_empty() {
-            urls.clone_from(&self.record.learned.urls);
+        let url = self.url().to_owned();
+        let mut learned = self.record.learned.clone();
+        if learned.offered.contains(&url) {
+            let offered = std::mem::take(&mut learned.offered);
+            if learned.is_other_cluster(directory) {
+                self.record.urls = offered;
+                learned.urls.clear();
+            }
         }
-        let generation = directory.generation.unwrap_or_default();
-        let learned = Learned { urls, generation, last_used: Some(self.url().to_owned()) };
+        let named = directory.urls();
+        if !named.is_empty() {
+            learned.urls = named;
+        }
+        learned.generation = directory.generation.unwrap_or_default();
+        learned.cluster = directory.cluster.clone().or(learned.cluster);
+        learned.last_used = Some(url);
         self.unsaved |= learned != self.record.learned;
         self.record.learned = learned;
         self.search = Search::default();

@@ -16,7 +16,7 @@ const FAILOVER: u64 = 8_000;
 /// The timeout of one attempt.
 pub(super) const ATTEMPT: u64 = 10_000;
 
-const OLD_DATA: &str = "it has older data than another node of this server";
+const OLD_DATA: &str = "it is a copy of this server, with other data";
 
 /// Why an attempt has failed. This decides where and when the next one goes.
 #[derive(Clone, Copy)]
@@ -60,7 +60,9 @@ pub(super) struct Round {
     corrected: bool,
     next_key_signs: bool,
     /// How many addresses in a row do not fit the settings.
-    mismatches: usize,
+    pub mismatches: usize,
+    /// An unsigned error that ends the round, unless another address serves in this pass.
+    refusal: Option<RefusedAnswer<'static>>,
     /// The uptime at which the last pause has ended.
     pass_began: u64,
     /// A server has asked for a pause until this uptime.
@@ -84,6 +86,7 @@ impl Round {
             corrected: false,
             next_key_signs: false,
             mismatches: 0,
+            refusal: None,
             pass_began: core.now.uptime,
             quiet_until: 0,
         })
@@ -116,8 +119,7 @@ impl Core {
         };
         (round.sent, round.request) = (self.now, request);
         self.has_sent_first_request |= round.job == Job::Register && !round.asks_time && self.first_request.is_some();
-        let is_held = round.job == Job::RenewSeats && self.record.queue.is_some();
-        self.await_response(self.now.uptime + if is_held { HELD_POLL } else { 0 }, self.now);
+        self.await_response(self.now.uptime + self.held_ms(round), self.now);
         Ok(Request {
             url: self.url().to_owned(),
             body,
@@ -125,6 +127,10 @@ impl Core {
             or_later: round.asks_time,
             timeout_ms: round.latest.saturating_sub(self.now.uptime).min(self.attempt_limit()).clamp(1, ATTEMPT),
         })
+    }
+
+    pub(super) fn held_ms(&self, round: &Round) -> u64 {
+        if round.job == Job::RenewSeats && self.record.queue.is_some() { HELD_POLL } else { 0 }
     }
 
     pub(super) fn answered(&mut self, mut round: Box<Round>, status: u16, body: &[u8]) -> Result<Next, AgentError> {
@@ -150,6 +156,7 @@ impl Core {
             Err(error) => return self.elsewhere(round, error.to_string()),
         };
         self.learn_addresses(&directory);
+        round.refusal = None;
         self.record.time.learn(verified.answer.time, verified.answer.confirmed_time, self.now);
         self.record.silent_since = None;
         self.silence = None;
@@ -217,9 +224,7 @@ impl Core {
             _ if problem.status == 429 => Setback::Busy,
             _ => Setback::ServerError,
         };
-        if let Some(silence) = &mut self.silence {
-            silence.has_met_node = true;
-        }
+        self.wait_for_server_at_least(SHORTEST_WAIT);
         self.again(round, format!("{} ({})", problem.detail, problem.code), setback)
     }
 
@@ -246,13 +251,27 @@ impl Core {
                 round.next_key_signs = true;
                 return Ok(Next::Attempt(round));
             }
+            _ => {}
+        }
+        // A host that was reverted to an old snapshot knows neither a later token nor a later key.
+        self.note_failure(format!("{} ({})", problem.detail, problem.code));
+        if !self.next_url() {
+            return Err(self.end_with(&round, problem));
+        }
+        round.refusal = Some(problem);
+        round.mismatches = 0;
+        Ok(Next::Attempt(round))
+    }
+
+    /// Ends the round with an unsigned error.
+    fn end_with(&mut self, round: &Round, problem: RefusedAnswer<'static>) -> AgentError {
+        match (&*problem.code, &round.job) {
             ("token-unknown", Job::Register) => self.record.registering = None,
             // The server has signed this just before.
             ("instance-unknown", Job::ComeBack) => self.record.forget_registration(),
             _ => {}
         }
-        self.next_url();
-        Err(self.give_up(AgentError::Unsigned(problem)))
+        self.give_up(AgentError::Unsigned(problem))
     }
 
     pub(super) fn failed(&mut self, mut round: Box<Round>, failure: Failure, why: String) -> Result<Next, AgentError> {
@@ -295,6 +314,11 @@ impl Core {
         let at_least = round.quiet_until.saturating_sub(self.now.uptime);
         let age = self.now.uptime.saturating_sub(round.started);
         let patience = self.patience_left(self.now);
+        if (pauses || patience == 0)
+            && let Some(problem) = round.refusal.take()
+        {
+            return Err(self.end_with(&round, problem));
+        }
         let mut pause = 0;
         if pauses {
             // A pass that has waited for timeouts has had its pause, and the next node may take over any moment.

@@ -47,7 +47,7 @@ mod tls_ca;
 mod trust;
 
 #[doc(hidden)]
-pub use addresses::Directory;
+pub use addresses::{Directory, Race};
 pub use cause::DenialCause;
 #[doc(hidden)]
 pub use claims::Claim;

@@ -89,9 +89,9 @@ pub struct PoolEntry {
 }
 
 impl Core {
-    /// The query for each URL. Without a `token`, the product must be registered.
+    /// The query, which any URL can take. Without a `token`, the product must be registered.
     #[doc(hidden)]
-    pub fn pool_queries(&self, token: Option<&str>, tag: Option<&str>, now: Now) -> Result<Vec<Request>, AgentError> {
+    pub fn pool_query(&self, token: Option<&str>, tag: Option<&str>, now: Now) -> Result<Request, AgentError> {
         if self.record.urls.is_empty() {
             return Err(AgentError::Incomplete { what: crate::error::SERVER_URL });
         }
@@ -114,7 +114,6 @@ impl Core {
         let signed = Jws::sign(key, header, &serde_json::to_vec(&query).map_err(invalid)?)?;
         let body = serde_json::to_vec(&signed).map_err(invalid)?;
         let timeout_ms = self.timeout_ms.clamp(1, crate::exchange::ATTEMPT);
-        let request = |url: String| Request { url, body: body.clone(), time, or_later: false, timeout_ms };
-        Ok(self.urls().into_iter().map(request).collect())
+        Ok(Request { url: self.url().to_owned(), body, time, or_later: false, timeout_ms })
     }
 }

@@ -151,6 +151,9 @@ impl SeatKey {
         if let Some(generation) = directory.generation {
             more += &format!(r#","generation":{generation}"#);
         }
+        if let Some(cluster) = &directory.cluster {
+            more += &format!(r#","cluster":{}"#, serde_json::json!(cluster));
+        }
         let request = B64.encode(sha256(payload));
         let answer = format!(r#"{{"type":"seats-renewed","protocol":{PROTOCOL},"request":"{request}"{more}}}"#);
         self.seal(RENEWED_TYP, instance, &answer)

@@ -23,7 +23,8 @@ pub(super) struct Silence {
     /// The last failure of each URL.
     failures: Vec<(String, String)>,
     attempts: u32,
-    pub has_met_node: bool,
+    /// Even the shortest time limit lasts this long.
+    shortest: u64,
 }
 
 /// When the calls of a product give up on a silent server. All times are uptimes or durations in milliseconds.
@@ -56,7 +57,20 @@ impl Core {
     #[doc(hidden)]
     pub fn await_response(&mut self, since: u64, now: Now) {
         let date = self.record.time.at(now);
-        self.silence.get_or_insert(Silence { since, date, failures: Vec::new(), attempts: 0, has_met_node: false });
+        self.silence.get_or_insert(Silence {
+            since,
+            date,
+            failures: Vec::new(),
+            attempts: 0,
+            shortest: SHORTEST_SILENCE,
+        });
+    }
+
+    /// Extends a short time limit for the present silence, because a node has shown that the service is near.
+    pub(super) fn wait_for_server_at_least(&mut self, ms: u64) {
+        if let Some(silence) = &mut self.silence {
+            silence.shortest = silence.shortest.max(ms);
+        }
     }
 
     pub(super) fn note_failure(&mut self, why: String) {
@@ -127,8 +141,7 @@ impl Core {
     pub fn patience_left(&self, now: Now) -> u64 {
         let (Some(limit), Some(silence)) = (self.time_limit, &self.silence) else { return u64::MAX };
         let since = silence.since.max(limit.begins);
-        let shortest = if silence.has_met_node { SHORTEST_WAIT } else { SHORTEST_SILENCE };
-        let end = limit.ends.min(since.saturating_add(limit.longest_silence)).max(since + shortest);
+        let end = limit.ends.min(since.saturating_add(limit.longest_silence)).max(since + silence.shortest);
         end.saturating_sub(now.uptime)
     }
 

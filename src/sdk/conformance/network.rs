@@ -11,7 +11,7 @@ use std::io::{BufReader, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::sync::Arc;
 use std::sync::mpsc::{Sender, channel};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// The proxy refuses this name and password.
 pub(crate) const WRONG_LOGIN: &str = "ann:wrong";
@@ -20,6 +20,8 @@ pub(crate) const WINDOWS_LOGIN: &str = "ann:windows";
 /// With this name and password, the connection behaves as if a round trip took [`SLOW_ROUND_TRIP`].
 pub(crate) const SLOW_LOGIN: &str = "ann:slow";
 const SLOW_ROUND_TRIP: Duration = Duration::from_millis(1_100);
+/// The proxy waits for this host for ever.
+pub(crate) const DEAD_HOST: &str = "dead.invalid";
 
 /// What the agent does.
 pub(crate) enum Heard {
@@ -46,22 +48,30 @@ pub(crate) type Inbox = Arc<parking_lot::Mutex<Sender<Heard>>>;
 pub(crate) struct Port {
     pub address: SocketAddr,
     pub tls: ServerTls,
-    open: Option<Arc<()>>,
+    /// When each connection was accepted. The port is open while this exists.
+    accepted: Option<Arc<parking_lot::Mutex<Vec<Instant>>>>,
 }
 
 impl Port {
     pub fn open(tls: ServerTls, inbox: Inbox) -> Result<Self> {
-        let (listener, open) = (TcpListener::bind("127.0.0.1:0")?, Arc::new(()));
-        let still_open = Arc::downgrade(&open);
-        let port = Self { address: listener.local_addr()?, tls: tls.clone(), open: Some(open) };
+        let listener = TcpListener::bind("127.0.0.1:0")?;
+        let accepted = Arc::new(parking_lot::Mutex::new(Vec::new()));
+        let still_open = Arc::downgrade(&accepted);
+        let port = Self { address: listener.local_addr()?, tls: tls.clone(), accepted: Some(accepted) };
         std::thread::spawn(move || {
-            for stream in listener.incoming().take_while(|_| still_open.strong_count() > 0).flatten() {
+            for stream in listener.incoming().flatten() {
+                let Some(accepted) = still_open.upgrade() else { break };
+                accepted.lock().push(Instant::now());
                 let (tls, inbox) = (tls.clone(), inbox.lock().clone());
                 // Each connection ends with an error: one side closes it.
                 std::thread::spawn(move || serve(stream, &tls, &inbox));
             }
         });
         Ok(port)
+    }
+
+    pub fn first_connection_after(&self, time: Instant) -> Option<Instant> {
+        self.accepted.as_ref()?.lock().iter().copied().find(|accepted| *accepted > time)
     }
 
     pub fn url(&self) -> String {
@@ -72,7 +82,7 @@ impl Port {
 impl Drop for Port {
     /// The connection wakes the thread that listens.
     fn drop(&mut self) {
-        drop(self.open.take());
+        drop(self.accepted.take());
         drop(TcpStream::connect(self.address));
     }
 }
@@ -113,6 +123,9 @@ fn serve(mut stream: TcpStream, tls: &ServerTls, inbox: &Sender<Heard>) -> Resul
         }
         if head.header("proxy-authorization").ends_with(&STANDARD.encode(SLOW_LOGIN)) {
             round_trip = SLOW_ROUND_TRIP;
+        }
+        if head.line.contains(DEAD_HOST) {
+            return Ok(stream.peek(&mut first).map(drop)?);
         }
         inbox.send(Heard::Connect(head))?;
         // The name lookup and TCP come before the response, and TLS after it.

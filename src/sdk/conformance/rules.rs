@@ -14,6 +14,7 @@ mod jobs;
 mod lies;
 mod models;
 mod outage;
+mod race;
 mod requests;
 mod returns;
 mod rotation;
@@ -44,6 +45,7 @@ pub fn rules() -> Vec<Rule> {
         trust::RULES,
         rotation::RULES,
         addresses::RULES,
+        race::RULES,
         time::RULES,
         models::RULES,
         terms::RULES,

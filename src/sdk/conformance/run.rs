@@ -30,6 +30,8 @@ pub(crate) struct Sent {
     pub header: Header,
     pub payload: Value,
     pub post: Post,
+    /// The same request has come before, in a race of the addresses.
+    pub is_repeat: bool,
 }
 
 struct Process(Child);
@@ -65,7 +67,10 @@ pub(crate) struct Run {
     /// The payloads since the start of the last command, or of [`Self::settle`].
     pub seen: Vec<Value>,
     pub connects: Vec<Head>,
-    nonces: BTreeSet<String>,
+    /// The body that has come with each nonce.
+    nonces: BTreeMap<String, Vec<u8>>,
+    /// The nonces whose race has been decided by a response.
+    decided: BTreeSet<String>,
     /// Replaces the lease in each response, for a checkout, which has the real clocks.
     pub lease_seconds: Option<u64>,
     /// The responses that [`Self::serve`] sends have no proofs.
@@ -128,7 +133,8 @@ impl Run {
             deadline: Instant::now(),
             seen: Vec::new(),
             connects: Vec::new(),
-            nonces: BTreeSet::new(),
+            nonces: BTreeMap::new(),
+            decided: BTreeSet::new(),
             restored: false,
             lease_seconds: None,
             withholds_proofs: false,
@@ -349,7 +355,13 @@ impl Run {
                     bail!("the driver has ended")
                 }
                 Heard::Connect(head) => self.connects.push(head),
-                Heard::Post(post) => return self.read(post).map(Ok),
+                Heard::Post(post) => {
+                    let sent = self.read(post)?;
+                    // On a busy machine, a request goes to a second address before the first response has arrived.
+                    if !self.decided.contains(&sent.payload["nonce"].to_string()) {
+                        return Ok(Ok(sent));
+                    }
+                }
             }
         }
     }
@@ -363,10 +375,13 @@ impl Run {
         let shown = ["type", "number", "counter", "licenses", "seats", "idle", "link"]
             .map(|name| payload.get(name).map(|value| format!(" {name}={value}")).unwrap_or_default());
         self.note(format!("  request:{}", shown.concat()));
-        ensure!(self.nonces.insert(payload["nonce"].to_string()), "a nonce was used again");
+        let earlier = self.nonces.insert(payload["nonce"].to_string(), post.body.clone());
+        ensure!(earlier.as_ref().is_none_or(|body| *body == post.body), "a nonce was used again");
         ensure!(self.seen.len() < 50, "50 requests for one command");
-        self.seen.push(payload.clone());
-        Ok(Sent { header: jws.header()?, payload, post })
+        if earlier.is_none() {
+            self.seen.push(payload.clone());
+        }
+        Ok(Sent { header: jws.header()?, payload, post, is_repeat: earlier.is_some() })
     }
 
     /// The next request, which must have this type. Other questions for the time are answered.
@@ -411,6 +426,9 @@ impl Run {
     }
 
     pub fn reply(&mut self, sent: Sent, reply: &Reply) {
+        if reply.status != 503 {
+            self.decided.insert(sent.payload["nonce"].to_string());
+        }
         let delivered = [reply.http(), Vec::new()].into_iter().all(|part| sent.post.reply.send(part).is_ok());
         self.note(format!("  answer: HTTP {}{}", reply.status, if delivered { "" } else { ", too late" }));
     }

@@ -109,9 +109,9 @@ impl Folder {
     }
 
     /// What to use of a connection string from the environment. It may be meant for another product, so it does not move
-    /// a registered one. A string for the same cluster adds its addresses to the stored ones.
-    pub(super) fn adapt(&self, mut offered: ConnectionString) -> Result<Option<ConnectionString>, String> {
-        let Some(mut urls) = self.registered_urls()? else { return Ok(Some(offered)) };
+    /// a registered one to a server with another CA.
+    pub(super) fn adapt(&self, offered: ConnectionString) -> Result<Option<ConnectionString>, String> {
+        let Some(urls) = self.registered_urls()? else { return Ok(Some(offered)) };
         if urls == offered.urls {
             return Ok(Some(offered));
         }
@@ -121,9 +121,6 @@ impl Folder {
         if urls.is_empty() || !is_known("tls_ca_pem") && !is_known("learned_tls_ca") {
             return Ok(None);
         }
-        offered.urls.retain(|url| !urls.contains(url));
-        urls.append(&mut offered.urls);
-        offered.urls = urls;
         Ok(Some(offered))
     }
 

@@ -20,13 +20,16 @@ mod fallback;
 mod folder;
 #[doc(hidden)]
 pub mod http;
+mod https;
 #[doc(hidden)]
 pub mod identity;
 mod interrupt;
+mod opening;
 mod patience;
 mod pool_query;
 mod processes;
 mod proxy;
+mod race;
 #[doc(hidden)]
 pub mod root_change;
 mod seat_files;
@@ -365,9 +368,22 @@ impl Client {
     }
 
     fn send(&self, request: &Request) -> Event {
+        let race::Finish { url, event, others } = self.race(request);
+        let Inner { core, clock, .. } = &mut *self.inner.lock();
+        core.note_race(url, others, clock());
+        event
+    }
+
+    fn race(&self, request: &Request) -> race::Finish {
         let mut transport = self.transport.lock();
-        let updated = transport.update(&self.inner.lock().core);
-        updated.map_or_else(|error| Event::Failed(Failure::Mismatch, error.to_string()), |()| transport.send(request))
+        match self.read_core(|core, _| transport.update(core).map(|()| core.race())) {
+            Ok(rules) => race::run(&mut transport, request, &rules),
+            Err(error) => race::Finish {
+                url: request.url.clone(),
+                event: Event::Failed(Failure::Mismatch, error.to_string()),
+                others: Vec::new(),
+            },
+        }
     }
 
     fn drive(&self, first: Event, wait: Option<Duration>) -> Result<Vec<u8>, AgentError> {

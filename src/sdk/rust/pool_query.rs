@@ -19,27 +19,17 @@ impl Client {
         let begun = Instant::now();
         let timeout = Duration::from_millis(self.inner.lock().core.timeout_ms);
         let mut attempts = 0;
-        let mut last = String::new();
         loop {
-            let queries = {
-                let inner = self.inner.lock();
-                inner.core.pool_queries(token, tag, (inner.clock)())?
-            };
-            let mut mismatches = 0;
-            for query in &queries {
-                attempts += 1;
-                let event = self.send(query);
-                if let Event::Answer { status: 503, body } = &event {
-                    self.inner.lock().core.take_hints(body);
-                }
-                match read(event) {
-                    Ok(Ok(pools)) => return Ok(pools),
-                    Ok(Err(why)) => last = why,
-                    // A former address may belong to another machine by now.
-                    Err(AgentError::Mismatch(_)) if mismatches + 1 < queries.len() => mismatches += 1,
-                    Err(error) => return Err(error),
-                }
+            let query = self.read_core(|core, now| core.pool_query(token, tag, now))?;
+            attempts += 1;
+            let event = self.race(&query).event;
+            if let Event::Answer { status: 503, body } = &event {
+                self.inner.lock().core.take_hints(body);
             }
+            let last = match read(event)? {
+                Ok(pools) => return Ok(pools),
+                Err(why) => why,
+            };
             if begun.elapsed() + RETRY >= timeout {
                 return Err(AgentError::Unreachable { seconds: timeout.as_secs(), attempts, last });
             }

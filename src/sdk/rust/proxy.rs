@@ -9,14 +9,11 @@ use base64::engine::general_purpose::STANDARD;
 use ipnet::IpNet;
 use std::io::{self, BufReader, Write};
 use std::net::IpAddr;
-use std::time::Duration;
 
 const VARIABLE: &str = "LICRAFT_PROXY";
 const EXCEPTIONS_VARIABLE: &str = "LICRAFT_NO_PROXY";
 /// No error quotes a value, because it can have a password.
 const EXPECTED: &str = "expected http://HOST:PORT or http://NAME:PASSWORD@HOST:PORT, with a percent-encoded password";
-/// The timeout for the response to CONNECT, before which the proxy looks up the server and connects to it.
-const TUNNEL_SILENCE: Duration = Duration::from_secs(4);
 
 /// An HTTP proxy, and the hosts, domains and subnets that are reached without it.
 pub(super) struct Proxy {
@@ -72,12 +69,16 @@ pub(super) fn parse(text: &str) -> Option<Address> {
 }
 
 /// Asks the proxy at the other end of `socket` for a connection to `server`.
-pub(super) fn open_tunnel(socket: &mut Socket, proxy: &Address, server: &Address) -> io::Result<()> {
-    socket.silence = TUNNEL_SILENCE;
+pub(super) fn request_tunnel(socket: &mut Socket, proxy: &Address, server: &Address) -> io::Result<()> {
     let host = &server.host_and_port;
     let login = proxy.login.as_ref().map(|login| format!("Proxy-Authorization: Basic {}\r\n", STANDARD.encode(login)));
     let login = login.unwrap_or_default();
-    socket.write_all(format!("CONNECT {host} HTTP/1.1\r\nHost: {host}\r\n{login}\r\n").as_bytes())?;
+    socket.write_all(format!("CONNECT {host} HTTP/1.1\r\nHost: {host}\r\n{login}\r\n").as_bytes())
+}
+
+/// Reads the proxy's response to that.
+pub(super) fn confirm_tunnel(socket: &mut Socket, proxy: &Address, server: &Address) -> io::Result<()> {
+    let host = &server.host_and_port;
     let head = Head::read(&mut BufReader::new(socket))?;
     match head.status()? {
         200..300 => Ok(()),

@@ -1,21 +1,15 @@
-//! Sends requests over HTTPS, directly or through a proxy. It blocks, and has no thread of its own.
+//! Chooses the way to each URL of the server, directly or through a proxy, and keeps a connection between requests.
 
-use crate::authority::{Verifier, provider};
-use crate::fallback::{self, Fallback};
-use crate::http::Head;
-use crate::patience::{Experience, Patience, SILENCE};
-use crate::proxy::{Proxy, open_tunnel};
-use crate::socket::{Socket, resolve};
-use agent::message::{JOSE_JSON, PATHS};
-use agent::{AgentError, Core, Event, Failure, Request};
+use crate::authority::Verifier;
+use crate::fallback::Fallback;
+use crate::https::Connection;
+use crate::opening::{Opening, Target, Way};
+use crate::patience::Experience;
+use crate::proxy::Proxy;
+use agent::message::PATHS;
+use agent::{AgentError, Core, Failure, Request};
 use rustls::CertificateError::{ExpiredContext, NotValidForName, NotValidForNameContext, NotValidYetContext};
-use rustls::{ClientConfig, ClientConnection, StreamOwned};
-use std::io::{self, BufReader, ErrorKind, Write};
-use std::net::SocketAddr;
-use std::sync::Arc;
-use std::time::{Duration, Instant};
-
-type Connection = BufReader<StreamOwned<ClientConnection, Socket>>;
+use std::io::{self, ErrorKind};
 
 pub(super) struct Transport {
     /// The CA and the proxy as they were given.
@@ -24,20 +18,20 @@ pub(super) struct Transport {
     proxy: Option<Proxy>,
     kept: Option<Kept>,
     /// All URLs of the server.
-    urls: Vec<String>,
-    experience: Experience,
+    pub urls: Vec<String>,
+    pub experience: Experience,
     /// A URL that the direct way does not reach, and the company's proxy that has led there.
     fallback: Option<(String, Address)>,
     has_reached_server: bool,
     is_job: bool,
-    /// See [`resolve`].
+    /// See [`crate::socket::resolve`].
     pub may_start_threads: bool,
 }
 
 /// Why an attempt has got no response.
-struct Setback {
-    failure: Failure,
-    why: String,
+pub(super) struct Setback {
+    pub failure: Failure,
+    pub why: String,
 }
 
 impl From<io::Error> for Setback {
@@ -53,7 +47,7 @@ impl From<io::Error> for Setback {
 }
 
 impl Setback {
-    fn through(self, proxy: &Address) -> Self {
+    pub fn through(self, proxy: &Address) -> Self {
         Self { why: format!("through the proxy {}: {}", proxy.host_and_port, self.why), ..self }
     }
 }
@@ -70,7 +64,7 @@ struct Kept {
 pub(super) struct Address {
     pub host: String,
     pub host_and_port: String,
-    path: String,
+    pub path: String,
     pub login: Option<Vec<u8>>,
 }
 
@@ -87,7 +81,7 @@ impl Address {
         })
     }
 
-    fn of_server(url: &str) -> Result<Self, AgentError> {
+    pub(super) fn of_server(url: &str) -> Result<Self, AgentError> {
         Self::parse(url, "https", 443)
             .ok_or_else(|| AgentError::invalid(format!("the URL {url}"), "expected https://HOST:PORT/SmartTransport"))
     }
@@ -129,129 +123,53 @@ impl Transport {
         Ok(())
     }
 
-    pub(super) fn send(&mut self, request: &Request) -> Event {
-        self.exchange(request).unwrap_or_else(|Setback { failure, why }| Event::Failed(failure, why))
+    pub fn keep(&mut self, target: &Target<'_>, connection: Connection) {
+        self.kept = Some(Kept { url: target.url.clone(), connection, is_provisional: target.request.or_later });
     }
 
-    fn proxy_for(&self, server: &Address) -> Option<&Address> {
-        self.proxy.as_ref()?.for_host(&server.host)
-    }
-
-    fn exchange(&mut self, request: &Request) -> Result<Event, Setback> {
-        let mut deadline = Instant::now() + Duration::from_millis(request.timeout_ms);
-        let server = Address::of_server(&request.url).map_err(mismatch)?;
-        let (connection, is_kept) = match self.kept.take() {
-            Some(kept) if self.can_reuse(&kept, &server, request)? => (kept.connection, true),
-            _ => (self.connect(&server, request, &mut deadline)?, false),
-        };
-        self.post(connection, is_kept, &server, request, deadline).map_err(|error| {
-            let setback = Setback::from(error);
-            match self.proxy_for(&server).or(self.fallback.as_ref().map(|(_, proxy)| proxy)) {
-                Some(proxy) => setback.through(proxy),
-                None => setback,
+    /// The kept connection, if it can take this request. Otherwise it is closed.
+    pub fn take_kept(&mut self, target: &Target<'_>) -> io::Result<Option<Connection>> {
+        let Some(Kept { url, connection, is_provisional }) = self.kept.take() else { return Ok(None) };
+        let stream = connection.stream.get_ref();
+        // The server may have closed it in the meantime.
+        if url != target.url || target.request.or_later || stream.sock.is_readable()? {
+            return Ok(None);
+        }
+        if is_provisional {
+            // The check of a new connection. If it fails, the new connection reports why.
+            let Some([certificate, chain @ ..]) = stream.conn.peer_certificates() else { return Ok(None) };
+            let name = target.server.host.as_str().try_into().map_err(mismatch)?;
+            if self.verifier_for(target.request)?.verify_chain(certificate, chain, &name, &[]).is_err() {
+                return Ok(None);
             }
-        })
+        }
+        Ok(Some(connection))
     }
 
-    fn post(
-        &mut self,
-        mut connection: Connection,
-        is_kept: bool,
-        server: &Address,
-        request: &Request,
-        deadline: Instant,
-    ) -> io::Result<Event> {
-        let (Address { path, host_and_port: host, .. }, length) = (server, request.body.len());
-        let head = format!(
-            "POST {path} HTTP/1.1\r\nHost: {host}\r\nContent-Type: {JOSE_JSON}\r\nContent-Length: {length}\r\n\r\n"
-        );
-        let stream = connection.get_mut();
-        stream.sock.deadline = deadline;
-        stream.write_all(&[head.as_bytes(), &request.body].concat())?;
-        stream.flush()?;
-        // A new connection has just shown that its host lives, and may be slower than the last one.
-        if is_kept && stream.sock.is_host_silent()? {
-            self.experience.note_silence(&request.url);
-            return Err(ErrorKind::TimedOut.into());
-        }
-        let head = Head::read(&mut connection)?;
-        let (status, body) = (head.status()?, head.body(&mut connection)?);
-        if status < 500 {
-            self.experience.note_service(&request.url, connection.get_ref().sock.round_trip);
-        }
-        // The address may have moved away from a node that does not serve.
-        if (200..500).contains(&status) && !head.header("connection").eq_ignore_ascii_case("close") {
-            self.kept = Some(Kept { url: request.url.clone(), connection, is_provisional: request.or_later });
-        }
-        Ok(Event::Answer { status, body })
-    }
-
-    fn can_reuse(&self, kept: &Kept, server: &Address, request: &Request) -> io::Result<bool> {
-        let stream = kept.connection.get_ref();
-        if kept.url != request.url || request.or_later || !stream.sock.is_idle()? {
-            return Ok(false);
-        }
-        if !kept.is_provisional {
-            return Ok(true);
-        }
-        // The check of a new connection. If it fails, the new connection reports why.
-        let Some([certificate, chain @ ..]) = stream.conn.peer_certificates() else { return Ok(false) };
-        let name = server.host.as_str().try_into().map_err(mismatch)?;
-        Ok(self.verifier_for(request)?.verify_chain(certificate, chain, &name, &[]).is_ok())
-    }
-
-    fn verifier_for(&self, request: &Request) -> io::Result<Verifier> {
+    pub fn verifier_for(&self, request: &Request) -> io::Result<Verifier> {
         let verifier =
             self.verifier.clone().ok_or_else(|| mismatch("the authority of its TLS certificate (`ca`) is missing"))?;
         Ok(Verifier { now: request.time, or_later: request.or_later, ..verifier })
     }
 
-    /// Chooses the way to the server: the configured proxy, the direct way, or else the company's proxy.
-    fn connect(&mut self, server: &Address, request: &Request, end: &mut Instant) -> Result<Connection, Setback> {
-        let mut deadline = *end;
-        if let Some(proxy) = self.proxy_for(server) {
-            return self.connect_through(proxy, server, request, deadline);
+    /// The configured proxy, the company's proxy if it has led there before, or else the direct way.
+    pub fn first_way(&mut self, target: &Target<'_>) -> Way {
+        if let Some(proxy) = self.proxy.as_ref().and_then(|proxy| proxy.for_host(&target.server.host)) {
+            return Way::Configured(proxy.clone());
         }
-        // After a failure there, the laptop may have left the office, so the direct way comes first again.
-        if let Some((url, proxy)) = self.fallback.take()
-            && url == request.url
-            && let Ok(connection) = self.connect_through(&proxy, server, request, deadline)
-        {
-            self.fallback = Some((url, proxy));
-            return Ok(connection);
-        }
-        // Where only the proxy can look up public names, the name server may not answer at all.
-        let for_proxy = Duration::from_millis(request.timeout_ms) * 2 / 5;
-        let addresses = resolve(&server.host_and_port, deadline - for_proxy, self.may_start_threads);
-        if addresses.is_err() {
-            // Without a thread, the lookup cannot be cut short.
-            deadline = deadline.max(Instant::now() + for_proxy);
-            *end = deadline;
-        }
-        let is_public = fallback::is_public(&server.host, addresses.as_deref().unwrap_or_default());
-        let patience = self.experience.patience(&request.url, &self.urls);
-        let patience = if is_public { self.experience.before_proxy(&request.url, patience) } else { patience };
-        let direct = match self.connect_directly(addresses, patience, server, request, deadline) {
-            Err(setback) if setback.failure != Failure::Dates => setback,
-            result => return result,
-        };
-        // An operator who has set `LICRAFT_PROXY` has exempted this host on purpose.
-        if self.proxy.is_some() || self.experience.expects_direct_way(&request.url, &self.urls) {
-            return Err(direct);
-        }
-        let proxy = match Fallback::find(&server.host, &request.url, is_public) {
-            Fallback::None => return Err(direct),
-            Fallback::Unusable(why) => return Err(Setback { why: format!("{}; {why}", direct.why), ..direct }),
-            Fallback::Proxy(proxy) => proxy,
-        };
-        let connection = self.connect_through(&proxy, server, request, deadline);
-        self.experience.note_proxy(connection.is_ok());
-        match connection {
-            Ok(connection) => {
-                self.fallback = Some((request.url.clone(), proxy));
-                Ok(connection)
-            }
-            Err(Setback { failure, why }) => {
+        self.fallback.take_if(|(url, _)| *url == target.url).map_or(Way::Direct, |(_, proxy)| Way::AsBefore(proxy))
+    }
+
+    /// The way to try after `opening` has failed, or the failure of the URL.
+    pub fn next_way(&mut self, target: &Target<'_>, opening: &Opening, setback: Setback) -> Result<Way, Setback> {
+        match &opening.way {
+            Way::Configured(proxy) => Err(setback.through(proxy)),
+            // The laptop may have left the office, so the direct way comes first again.
+            Way::AsBefore(_) => Ok(Way::Direct),
+            Way::Direct => self.instead_of_direct_way(target, opening.is_public, setback),
+            Way::Instead(proxy, direct) => {
+                self.experience.note_proxy(false);
+                let Setback { failure, why } = setback.through(proxy);
                 // The server may only be restarting. Nobody has chosen this proxy, so it must not end a wait for that.
                 let waits = failure == Failure::Mismatch && (self.has_reached_server || self.is_job);
                 let failure = if waits || failure == Failure::Network { direct.failure } else { failure };
@@ -260,70 +178,30 @@ impl Transport {
         }
     }
 
-    fn connect_directly(
-        &mut self,
-        addresses: io::Result<Vec<SocketAddr>>,
-        patience: Patience,
-        server: &Address,
-        request: &Request,
-        deadline: Instant,
-    ) -> Result<Connection, Setback> {
-        let begun = Instant::now();
-        let socket = addresses.and_then(|addresses| Socket::connect(&addresses, deadline, patience));
-        match &socket {
-            Ok(_) => self.experience.note_connection(&request.url),
-            Err(_) => self.experience.note_silence(&request.url),
+    fn instead_of_direct_way(&self, target: &Target<'_>, is_public: bool, direct: Setback) -> Result<Way, Setback> {
+        // An operator who has set `LICRAFT_PROXY` has exempted this host on purpose.
+        let is_exempt = self.proxy.is_some();
+        if direct.failure == Failure::Dates || is_exempt || self.experience.expects_direct_way(&target.url, &self.urls)
+        {
+            return Err(direct);
         }
-        self.shake_hands(socket?, begun, server, request)
+        match Fallback::find(&target.server.host, &target.url, is_public) {
+            Fallback::None => Err(direct),
+            Fallback::Unusable(why) => Err(Setback { why: format!("{}; {why}", direct.why), ..direct }),
+            Fallback::Proxy(proxy) => Ok(Way::Instead(proxy, direct)),
+        }
     }
 
-    fn connect_through(
-        &self,
-        proxy: &Address,
-        server: &Address,
-        request: &Request,
-        deadline: Instant,
-    ) -> Result<Connection, Setback> {
-        let begun = Instant::now();
-        let connect = || {
-            let addresses = resolve(&proxy.host_and_port, deadline, self.may_start_threads)?;
-            let mut socket = Socket::connect(&addresses, deadline, Patience::FULL)?;
-            open_tunnel(&mut socket, proxy, server)?;
-            self.shake_hands(socket, begun, server, request)
-        };
-        connect().map_err(|setback| setback.through(proxy))
-    }
-
-    /// Starts TLS on a socket that took the time since `begun` to connect.
-    fn shake_hands(
-        &self,
-        mut socket: Socket,
-        begun: Instant,
-        server: &Address,
-        request: &Request,
-    ) -> Result<Connection, Setback> {
-        let verifier = Arc::new(self.verifier_for(request)?);
-        // A new configuration resumes no session, so each connection is checked at its own time.
-        let config = ClientConfig::builder_with_provider(provider())
-            .with_safe_default_protocol_versions()
-            .map_err(mismatch)?
-            .dangerous()
-            .with_custom_certificate_verifier(verifier.clone())
-            .with_no_client_auth();
-        let mut tls = ClientConnection::new(config.into(), server.host.clone().try_into().map_err(mismatch)?)
-            .map_err(mismatch)?;
-        let connected = Instant::now();
-        socket.silence = SILENCE;
-        tls.complete_io(&mut socket).map_err(|error| self.explain(error, &verifier, server))?;
-        // The server holds a waiter's renewal for a second, and the round trip comes on top. Each of the two steps takes at
-        // least one round trip. The faster one counts, so that a lost packet does not delay the next failover.
-        socket.round_trip = connected.duration_since(begun).min(connected.elapsed());
-        socket.silence = SILENCE + socket.round_trip.min(SILENCE);
-        Ok(BufReader::new(StreamOwned::new(tls, socket)))
+    /// Notes the way that has led to a connection.
+    pub fn note_way(&mut self, target: &Target<'_>, way: &Way) {
+        if let Way::AsBefore(proxy) | Way::Instead(proxy, _) = way {
+            self.experience.note_proxy(true);
+            self.fallback = Some((target.url.clone(), proxy.clone()));
+        }
     }
 
     /// Words the failure of a handshake.
-    fn explain(&self, error: io::Error, verifier: &Verifier, server: &Address) -> Setback {
+    pub fn explain(&self, error: io::Error, verifier: &Verifier, server: &Address) -> Setback {
         let Some(rustls::Error::InvalidCertificate(problem)) = error.get_ref().and_then(|inner| inner.downcast_ref())
         else {
             return error.into();

@@ -3,7 +3,7 @@
 use super::context::Endpoint;
 use super::service::Service;
 use agent::Directory;
-use license::{InstanceId, Settings, State};
+use license::{InstanceId, RESTORE_MARK_SHIFT, Settings, State};
 use std::net::IpAddr;
 
 /// The address of the listener at which a request has arrived. It is an extension of each request.
@@ -56,6 +56,7 @@ impl Service {
         directory.addresses.sort_by_key(|address| *address == own);
         // Until the upgrade is finished, a node may become active that sends none.
         directory.generation = state.has_product_addresses().then(|| state.generation().0);
+        directory.cluster = Some(format!("{:x}", state.meta().incarnation >> RESTORE_MARK_SHIFT));
         directory
     }
 

@@ -88,7 +88,7 @@ fn conforms(driver: &str) {
 
 /// The rules that use each setting and each function of a binding.
 const BINDING_RULES: &str = "addresses.learned,addresses.standby,basics,calls,checkout,errors,files,jobs,proxy,queue,\
-    borrow.date,clock.hours,copies.link,environment.addresses,\
+    borrow.date,clock.hours,race.request,copies.link,environment.addresses,\
     disk.read-only,inherit.use,processes,proofs.required,proofs.root,reports.keep,seats.key,seats.reboot,\
     terms.valid-until,\
     terms.version,environment.foreign,environment.proxy,identity.private,idle.job,outage.server-wait,outage.status,\

@@ -1,6 +1,6 @@
 //! How long the Rust SDK waits for a connection.
 
-use source::{Experience, FIRST_TRY, Patience, RECONNECT_EVERY, SILENCE};
+use source::{Experience, HEAD_START, RECONNECT_EVERY};
 use std::time::Duration;
 
 // The public names of the SDK are a promise, so it exports nothing for tests.
@@ -9,20 +9,23 @@ use std::time::Duration;
 mod source;
 
 #[test]
-fn silent_addresses_are_probed_briefly_until_none_answers() {
-    let all = ["vip", "node"].map(str::to_owned);
+fn only_an_address_that_has_fallen_silent_is_probed_quickly() {
+    let round_trip = Duration::from_millis(10);
     let mut experience = Experience::default();
-    assert_eq!(experience.patience("vip", &all[..1]), Patience::FULL);
-    assert_eq!(experience.patience("vip", &all), Patience::once(FIRST_TRY));
     experience.note_silence("vip");
-    assert_eq!(experience.patience("vip", &all), Patience::FULL, "it may only be far away");
+    assert_eq!(experience.reconnect_every("vip"), HEAD_START, "it may only be far away");
 
-    experience.note_service("vip", Duration::ZERO);
+    experience.note_connection("vip", round_trip);
     experience.note_silence("vip");
-    assert_eq!(experience.patience("vip", &all), Patience::once(RECONNECT_EVERY));
-    experience.note_silence("node");
-    for _attempt in 0..2 {
-        assert_eq!(experience.patience("vip", &all), Patience { total: SILENCE, each: RECONNECT_EVERY });
-        experience.note_silence("vip");
+    assert_eq!(experience.reconnect_every("vip"), RECONNECT_EVERY + 2 * round_trip);
+    assert_eq!(experience.reconnect_every("node"), HEAD_START);
+}
+
+#[test]
+fn a_slow_server_gets_a_longer_head_start_up_to_a_limit() {
+    let mut experience = Experience::default();
+    for (response_ms, head_start_ms) in [(5, 250), (300, 600), (5000, 1000)] {
+        experience.note_service(Duration::from_millis(response_ms));
+        assert_eq!(experience.head_start(Duration::ZERO), Duration::from_millis(head_start_ms));
     }
 }

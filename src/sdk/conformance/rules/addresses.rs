@@ -5,7 +5,6 @@ use super::rotation::{lineage, own_chain};
 use super::trust::{forged, other_account};
 use super::{MINUTE, rule};
 use crate::Rule;
-use crate::network::DeadPort;
 use crate::run::{Run, Sent};
 use crate::server::{Reply, TOKEN};
 use agent::message::pins;
@@ -13,14 +12,15 @@ use agent::{ConnectionString, Directory};
 use anyhow::{Context, Result, ensure};
 use serde_json::json;
 use std::net::SocketAddr;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 pub(super) const RULES: &[Rule] = &[
     rule("addresses.learned", learned, "It stores the addresses of signed responses, and keeps the operator's."),
     rule("addresses.renewal", renewal, "It learns addresses from the renewal of a seat."),
     rule("addresses.standby", standby, "It follows the addresses in the error of a standby."),
-    rule("addresses.dead", dead, "A dead address costs at most half a second."),
     rule("addresses.old-data", old_data, "It passes over a server with older data, unless no other one serves."),
+    rule("addresses.reverted", reverted, "It tries the other addresses before it believes an unsigned error."),
+    rule("environment.cluster", other_cluster, "A connection string for another cluster replaces the addresses."),
     rule("environment.addresses", added, "A connection string for the same cluster adds its addresses."),
     rule("environment.rotated", rotated, "The same holds if a rotation of the keys has changed the CA in the string."),
 ];
@@ -36,11 +36,13 @@ fn name(run: &mut Run, sent: Sent, addresses: &[SocketAddr], generation: u64) ->
 
 /// Turns requests away as a standby without a list would, until one arrives at `address`.
 fn arrives_at(run: &mut Run, address: SocketAddr) -> Result<Sent> {
-    for _ in 0..4 {
+    let mut attempts = 0;
+    while attempts < 4 {
         let sent = run.expect("authorize")?;
         if sent.post.to == address {
             return Ok(sent);
         }
+        attempts += u8::from(!sent.is_repeat);
         run.reply(sent, &Reply::problem(503, "standby"));
     }
     anyhow::bail!("no request came to {address}")
@@ -74,8 +76,11 @@ fn learned(run: &mut Run) -> Result<()> {
     run.ends("ok")?;
 
     run.kill();
+    let began = Instant::now();
     let sent = run.sends("request BASE=4", "authorize")?;
-    ensure!(sent.post.to == other, "a new process must start at the address that has served last");
+    let [at_given, at_other] = run.ports.each_ref().map(|port| port.first_connection_after(began));
+    let is_first = at_other.is_some_and(|at_other| at_given.is_none_or(|at_given| at_other < at_given));
+    ensure!(is_first, "a new process must start at the address that has served last");
     drop(sent);
     let sent = arrives_at(run, given).context("the operator's address was dropped")?;
     name(run, sent, &[given], 1)?;
@@ -117,22 +122,6 @@ fn standby(run: &mut Run) -> Result<()> {
     run.ends("ok")
 }
 
-/// With several dead addresses, the load of this machine matters less than the timeout.
-fn dead(run: &mut Run) -> Result<()> {
-    const DEAD: u32 = 6;
-    const EACH: Duration = Duration::from_millis(500);
-    const START: Duration = Duration::from_secs(5);
-    let dead = (0..DEAD).map(|_| DeadPort::open()).collect::<Result<Vec<_>>>()?;
-    let urls = Vec::from_iter(dead.iter().map(DeadPort::url).chain([run.ports[0].url()]));
-    run.set("url", &urls.join(","));
-    run.says("state", "unregistered")?;
-    let began = Instant::now();
-    let sent = run.sends(&format!("register {TOKEN}"), "time")?;
-    ensure!(began.elapsed() < DEAD * EACH + START, "{DEAD} dead addresses took {:?}", began.elapsed());
-    run.serve(sent)?;
-    run.ends("ok")
-}
-
 fn old_data(run: &mut Run) -> Result<()> {
     let [copy, real] = ports(run);
     run.register()?;
@@ -158,6 +147,44 @@ fn old_data(run: &mut Run) -> Result<()> {
         }
     }
     run.both_have("BASE", 3)
+}
+
+fn reverted(run: &mut Run) -> Result<()> {
+    run.set("url", &format!("{},{}", run.ports[0].url(), run.ports[1].url()));
+    let sent = run.sends(&format!("register {TOKEN}"), "register")?;
+    let old = sent.post.to;
+    run.note("this host was reverted to a snapshot from before the token");
+    run.reply(sent, &Reply::problem(403, "token-unknown"));
+    let sent = run.expect("register")?;
+    ensure!(sent.post.to != old, "the other address was not tried");
+    run.serve(sent)?;
+    run.ends("ok")
+}
+
+fn other_cluster(run: &mut Run) -> Result<()> {
+    let [production, trial] = ports(run);
+    let string = connection(run, TOKEN);
+    run.set_variable("LICRAFT_CONNECTION", &string);
+    run.ok("register")?;
+    let sent = run.sends("request BASE=9", "authorize")?;
+    run.serve_changed(sent, |response| response["cluster"] = "0".into())?;
+    run.ends("ok")?;
+    for (count, address, cluster, generation) in [(1, trial, "7", 9), (3, production, "0", 5)] {
+        let left = if address == trial { production } else { trial };
+        run.set_variable("LICRAFT_CONNECTION", &string.replace(&production.to_string(), &address.to_string()));
+        run.start(&format!("request BASE={count}"))?;
+        let sent = arrives_at(run, address)?;
+        run.serve_changed(sent, |response| {
+            response["addresses"] = json!([address]);
+            response["cluster"] = cluster.into();
+            response["generation"] = generation.into();
+        })?;
+        ensure!(run.next()?.err().as_deref() == Some("ok"), "the cluster of the new string was passed over");
+        run.start(&format!("request BASE={}", count + 1))?;
+        ensure!(arrives_at(run, left).is_err(), "an address of the former cluster is still used");
+        run.ends("ok")?;
+    }
+    Ok(())
 }
 
 fn added(run: &mut Run) -> Result<()> {
