@@ -109,14 +109,18 @@ async fn show(context: &Context) -> Result<ExitCode, CliError> {
              the alerts about moved nodes."
         );
     }
-    let not_covered = reply.browsers.unwrap_or_default().not_covered;
-    if !not_covered.is_empty() {
+    warn_if_uncovered(&reply.browsers.unwrap_or_default());
+    Ok(ExitCode::SUCCESS)
+}
+
+pub(super) fn warn_if_uncovered(certificate: &proto::admin::BrowserCertificate) {
+    if !certificate.not_covered.is_empty() {
         errln!(
-            "WARNING: the certificate for browsers does not cover {not_covered}, the name of this server. Import one \
-             that does."
+            "WARNING: the certificate for browsers does not cover {}, at which they reach this server. Import one that \
+             does.",
+            certificate.not_covered
         );
     }
-    Ok(ExitCode::SUCCESS)
 }
 
 /// Prints each certificate under a title that says who gets it.
@@ -181,6 +185,7 @@ async fn import_browser(import: Import, context: &Context) -> Result<ExitCode, C
     if !taken.left_out.is_empty() {
         errln!("WARNING: these certificates are not its issuers, and were left out: {}", taken.left_out.join(", "));
     }
+    warn_if_uncovered(&taken);
     let names = taken.names.join(", ");
     context.done(&format!("Browsers now get the certificate of {}, for {names}.", taken.common_name), &taken);
     Ok(ExitCode::SUCCESS)

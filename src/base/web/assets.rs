@@ -18,7 +18,7 @@ struct Asset {
     content: Bytes,
 }
 
-static ASSETS: LazyLock<[Asset; 5]> = LazyLock::new(|| {
+static ASSETS: LazyLock<[Asset; 6]> = LazyLock::new(|| {
     let asset = |name: &str, content_type, content: Bytes| Asset {
         path: format!("/assets/{}-{name}", hex::encode(&sha256(&content)[..HASH_BYTES])),
         content_type,
@@ -33,6 +33,7 @@ static ASSETS: LazyLock<[Asset; 5]> = LazyLock::new(|| {
         ),
         asset("help.css", "text/css; charset=utf-8", include_str!("assets/help.css").into()),
         asset("live.js", "text/javascript; charset=utf-8", include_str!("assets/live.js").into()),
+        asset("outage.js", "text/javascript; charset=utf-8", include_str!("assets/outage.js").into()),
         asset("icon.svg", "image/svg+xml", include_str!("assets/icon.svg").into()),
         font,
     ]

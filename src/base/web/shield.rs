@@ -16,9 +16,19 @@ use http::{HeaderMap, HeaderValue, Method, StatusCode, Uri};
 use tower_http::compression::predicate::NotForContentType;
 use tower_http::compression::{CompressionLayer, CompressionLevel, DefaultPredicate, Predicate};
 
+/// An extension of a response: the other origins to which its page may send requests and forms.
+#[derive(Clone, Default)]
+pub struct OtherOrigins(pub Vec<String>);
+
 /// Allows only our own files, nothing inline, and no frames.
-const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; \
-                      font-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
+fn policy(OtherOrigins(others): OtherOrigins) -> HeaderValue {
+    let targets = others.iter().fold("'self'".to_owned(), |targets, other| targets + " " + other);
+    let policy = format!(
+        "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src {targets}; \
+         font-src 'self'; form-action {targets}; base-uri 'none'; frame-ancestors 'none'"
+    );
+    HeaderValue::try_from(policy).unwrap_or(HeaderValue::from_static("default-src 'none'"))
+}
 
 /// Browsers store 4,096 bytes in a cookie.
 const MAX_KEPT: usize = 3_900;
@@ -83,9 +93,10 @@ async fn headers(mut request: Request, next: Next) -> Response {
         request.headers_mut().remove(ACCEPT_ENCODING);
     }
     let mut response = next.run(request).await;
+    let policy = policy(response.extensions_mut().remove().unwrap_or_default());
     let headers = response.headers_mut();
+    headers.insert(CONTENT_SECURITY_POLICY, policy);
     let mut set = |name, value| headers.insert(name, HeaderValue::from_static(value));
-    set(CONTENT_SECURITY_POLICY, POLICY);
     set(X_CONTENT_TYPE_OPTIONS, "nosniff");
     set(X_FRAME_OPTIONS, "DENY");
     // With `no-referrer`, browsers would send `Origin: null` with our own forms.

@@ -28,6 +28,7 @@ const STEPS: &[(&[&str], Step)] = &[
     (&["event"], Page("Activity", "/event-log")),
     (&["ha invite", "ha deploy"], Page("Add a standby", "/setup/standby")),
     (&["ha status", "ha history", "ha switchover", "ha drill"], Page("High Availability", "/high-availability")),
+    (&["instance stranded", "instance dismiss"], Page("Stranded Products", "/stranded")),
     (&["instance"], Page("Product Instances", "/product-instances")),
     (&["group"], Page("Groups", "/groups")),
     (&["license demand", "report show denials"], Page("Denials", "/reports/denials")),

@@ -8,7 +8,7 @@ use super::views;
 use axum::extract::{Request, State};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
-use http::header::HeaderName;
+use http::header::{ACCESS_CONTROL_ALLOW_ORIGIN, HeaderName};
 use http::{HeaderMap, Method, StatusCode};
 use net::recognise;
 use std::sync::Arc;
@@ -29,11 +29,13 @@ pub async fn serving(State(app): State<Arc<App>>, request: Request, next: Next) 
     views::standby(&app, &parts, is_navigation).await
 }
 
+/// The pages of other nodes read this too.
 pub async fn ready(State(app): State<Arc<App>>) -> Response {
+    let public = [(ACCESS_CONTROL_ALLOW_ORIGIN, "*")];
     if (app.context.serving)() && app.context.service.has_quorum().await {
-        "serving\n".into_response()
+        (public, "serving\n").into_response()
     } else {
-        (StatusCode::SERVICE_UNAVAILABLE, "not serving\n").into_response()
+        (StatusCode::SERVICE_UNAVAILABLE, public, "not serving\n").into_response()
     }
 }
 

@@ -5,6 +5,7 @@
 //! node shows its last data.
 
 mod act;
+mod follow;
 mod guard;
 mod live;
 mod nav;
@@ -110,6 +111,9 @@ pub fn router(context: PagesContext) -> Router {
         .merge(signed_in)
         .layer(from_fn(shield::same_origin))
         .layer(from_fn_with_state(Arc::clone(&app), guard::serving))
+        .layer(from_fn_with_state(Arc::clone(&app), follow::allow_nodes))
+        .route("/pulse", get(follow::pulse))
+        .route("/follow", post(follow::arrive))
         .merge(web::help::routes())
         .route("/assets/{file}", get(assets::serve))
         .route("/healthz", get(|| async { "alive\n" }))

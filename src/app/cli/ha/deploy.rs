@@ -90,6 +90,8 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
         if let Some(advice) = advice {
             context.say(&advice);
         }
+        let certificates = context.call(ShowCertificatesRequest::default(), CertificatesClient::show).await?;
+        crate::cli::cert::warn_if_uncovered(&certificates.browsers.unwrap_or_default());
     }
     Ok(ExitCode::SUCCESS)
 }

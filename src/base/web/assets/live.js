@@ -122,7 +122,8 @@ addEventListener("hashchange", reveal);
 (() => {
   const region = () => byId("live");
   if (!region() || "still" in document.body.dataset) return;
-  const notice = byId("reconnecting");
+  // `outage.js` shows the notice.
+  const report = (name) => dispatchEvent(new Event(name));
   const period = Number(region().dataset.every) * 1000;
   // On the page of a node that does not serve, 503 is the normal answer. Any other answer means that it serves now.
   const waiting = "waiting" in region().dataset;
@@ -158,9 +159,11 @@ addEventListener("hashchange", reveal);
     });
     if (answer.status === 503 && !waiting) throw new Error("not serving");
     if (answer.type === "opaqueredirect" || (waiting && answer.status !== 503)) {
-      if (edited || region().dataset.from) pause("Your session has ended. A form is kept when you send it.");
-      // A reload would cancel the way to the sign-in page.
-      else if (!signingOut) location.reload();
+      // A reload would send a refused form again.
+      if (waiting) location.replace(location.pathname + location.search);
+      else if (edited || region().dataset.from) pause("Your session has ended. A form is kept when you send it.");
+      // It would also cancel the way to the sign-in page.
+      else if (!signingOut) location.replace(location.pathname + location.search);
       return;
     }
     const page = new DOMParser().parseFromString(await answer.text(), "text/html");
@@ -173,13 +176,13 @@ addEventListener("hashchange", reveal);
   const attempt = async () => {
     if (asking) return true;
     asking = true;
-    const slow = setTimeout(() => (notice.hidden = false), 500);
+    const slow = setTimeout(() => report("live-failure"), 500);
     try {
       await refresh();
-      notice.hidden = true;
+      report("live-success");
       return true;
     } catch {
-      notice.hidden = false;
+      report("live-failure");
       return false;
     } finally {
       clearTimeout(slow);

@@ -43,6 +43,7 @@ pub const NODE: Topics = &[
     ("/setup", "licenses.md#connect-to-a-vendor"),
     ("/setup/code", "cluster.md#set-up-a-cluster"),
     ("/setup/standby", "cluster.md#set-up-a-cluster"),
+    ("/stranded", "cluster.md#stranded-products"),
     ("/support", "troubleshooting.md#create-a-support-bundle"),
     ("/synchronization", "synchronization.md"),
     ("/tokens", "licenses.md#tokens"),

@@ -271,7 +271,9 @@ impl Service {
         let (state, (own, port)) = (self.state(), &self.pages);
         let settings = state.settings();
         let mut hosts = std::iter::once(settings.host_common_name.clone()).chain(settings.shared_hosts());
-        let host = hosts.find(|host| !host.is_empty()).unwrap_or_else(|| own.to_string());
+        // The common name may belong to the node whose failure the message reports.
+        let shared = if state.has_only_node_addresses() { None } else { hosts.find(|host| !host.is_empty()) };
+        let host = shared.unwrap_or_else(|| own.to_string());
         let pages = match value(settings, "pages-url") {
             "" => format!("https://{}", config::with_port(host, *port)),
             url => connectors::login::removed(url.trim_end_matches('/')),

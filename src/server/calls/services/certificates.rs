@@ -137,15 +137,24 @@ fn browser_names(state: &State) -> Vec<String> {
     }
 }
 
+/// A host of the web UI that the imported certificate does not cover.
+#[must_use]
+pub fn uncovered_browser_host(state: &State) -> Option<String> {
+    let leaf = state.browser_certificate()?.chain.first()?;
+    let mut hosts = browser_names(state);
+    if state.has_only_node_addresses() {
+        hosts.extend(state.data_nodes().map(|node| node.public_address.clone()));
+    }
+    hosts.into_iter().find(|host| !import::covers(leaf, host))
+}
+
 fn message(state: &State, certificate: &license::BrowserCertificate) -> BrowserCertificate {
-    let leaf = certificate.chain.first().map(Vec::as_slice).unwrap_or_default();
-    let uncovered = browser_names(state).into_iter().find(|name| !import::covers(leaf, name));
     BrowserCertificate {
         common_name: certificate.common_name.clone(),
         names: certificate.hosts.clone(),
         expires: time(certificate.not_after),
         imported: time(certificate.imported),
-        not_covered: uncovered.unwrap_or_default(),
+        not_covered: uncovered_browser_host(state).unwrap_or_default(),
         left_out: Vec::new(),
     }
 }

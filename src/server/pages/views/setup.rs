@@ -206,8 +206,13 @@ async fn deploy(Of(app): Of<Arc<App>>, Posted { viewer, mut form }: Posted) -> A
         if moves {
             return change_address(&app, &viewer, asked).await;
         }
-        let done = if asked.vip.is_empty() && !asked.names.is_empty() { Done::Named } else { Done::Deployed };
+        let done = match (asked.vip.is_empty(), asked.names.is_empty()) {
+            (false, _) => Done::DeployedWithVip,
+            (true, false) => Done::Named,
+            (true, true) => Done::Deployed,
+        };
         run_deploy(&app, viewer.look(asked)).await?;
+        let done = if calls::uncovered_browser_host(&app.state()).is_some() { Done::DeployedUncovered } else { done };
         Ok(done.at(if clustered(&app.state()) { "/high-availability" } else { "/network" }))
     };
     match done.await {

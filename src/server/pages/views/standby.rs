@@ -1,17 +1,16 @@
 //! The page of a node that does not serve. It shows the state of the node, the active node, and its address.
 
 use super::availability::{Headline, NodeView, nodes};
-use crate::App;
 use crate::assets::Assets;
 use crate::view::page;
+use crate::{App, follow, guard};
 use askama::Template;
 use axum::response::{IntoResponse, Redirect, Response};
 use calls::{ClusterState, ClusterStatus, NodeRole, NodeStatus};
 use http::StatusCode;
-use http::header::{HOST, HeaderValue, RETRY_AFTER};
+use http::header::{HeaderValue, RETRY_AFTER};
 use http::request::Parts;
-use http::uri::{Authority, PathAndQuery};
-use license::Settings;
+use http::uri::PathAndQuery;
 
 /// After how many seconds to try again. A change of the active node takes about one second.
 const RETRY_SECONDS: u64 = 2;
@@ -21,6 +20,7 @@ const RETRY_SECONDS: u64 = 2;
 struct StandbyPage {
     assets: Assets,
     title: String,
+    has_refused_form: bool,
     active: Option<String>,
     vip_url: Option<String>,
     headline: Headline,
@@ -34,15 +34,19 @@ pub async fn show(app: &App, request: &Parts, is_navigation: bool) -> Response {
     let headline = Headline::of(&status);
     let active = active(&status);
     let shared_url = (app.context.vip_url)();
-    let own_url = active.and_then(|node| url_of(node, request));
-    // Without a shared address, each bookmark leads to a standby sooner or later.
-    if let (None, Some(url), true) = (&shared_url, &own_url, is_navigation) {
+    let own_url = active.map(|node| follow::origin(&node.public_address, &request.headers, &request.uri));
+    // Without a shared address, each bookmark leads to a standby sooner or later. A redirect would leave the session
+    // behind, so the page's script takes a signed-in user there.
+    if let (None, Some(url), true) = (&shared_url, &own_url, is_navigation)
+        && guard::viewer(app, &request.headers, false).is_none()
+    {
         let path = request.uri.path_and_query().map_or("/", PathAndQuery::as_str);
         return Redirect::temporary(&format!("{url}{path}")).into_response();
     }
     let active = active.map(|node| node.name.clone());
     let template = StandbyPage {
         assets: Assets,
+        has_refused_form: !request.method.is_safe(),
         title: title(&status, active.as_deref()),
         vip_url: active.as_ref().and(shared_url.or(own_url)),
         active,
@@ -58,15 +62,6 @@ pub async fn show(app: &App, request: &Parts, is_navigation: bool) -> Response {
 /// The active node, if it is another one. This node does not serve, even if its status says that it is active.
 fn active(status: &ClusterStatus) -> Option<&NodeStatus> {
     status.nodes.iter().find(|n| n.role == NodeRole::Active && n.name != status.this_node)
-}
-
-/// The web UI of `node`. All nodes use the same port.
-fn url_of(node: &NodeStatus, request: &Parts) -> Option<String> {
-    let authority = match request.headers.get(HOST) {
-        Some(host) => Authority::try_from(host.as_bytes()).ok()?,
-        None => request.uri.authority()?.clone(),
-    };
-    Some(format!("https://{}", Settings::address_of(&node.public_address, authority.port_u16().unwrap_or(443))))
 }
 
 fn title(status: &ClusterStatus, active: Option<&str>) -> String {
