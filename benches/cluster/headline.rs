@@ -48,7 +48,7 @@ struct Args {
     program: PathBuf,
     /// Default: all.
     parts: Vec<Part>,
-    /// An older binary, for the parts cost, holders and failover.
+    /// An older binary, for the parts cost, holders, takeover and failover.
     #[arg(long, value_name = "OLDER")]
     baseline: Option<PathBuf>,
     /// The binary of benches/signed_postgres, for the part peers.
@@ -57,6 +57,9 @@ struct Args {
     /// A directory with the Python SDK, for the part takeover.
     #[arg(long, value_name = "DIR")]
     python_sdk: Option<PathBuf>,
+    /// The same for the baseline.
+    #[arg(long, value_name = "DIR")]
+    baseline_python_sdk: Option<PathBuf>,
     /// The directory for the results.
     #[arg(long, value_name = "DIR", default_value = "target/headline")]
     out: PathBuf,

@@ -47,10 +47,15 @@ const TRIALS: [Trial; 3] = [
 pub fn measure(run: &Run) -> Result<String> {
     ensure!(rustix::process::geteuid().is_root(), "a host failure needs network namespaces, so run this part as root");
     let sdk = run.args.python_sdk.as_deref().context("this part needs --python-sdk")?;
-    let rounds = run.rounds(6);
+    let rounds = run.rounds(20);
+    let mut builds = vec![("", run.args.program.as_path(), sdk)];
+    if let Some(baseline) = &run.args.baseline {
+        let sdk = run.args.baseline_python_sdk.as_deref().context("--baseline needs --baseline-python-sdk")?;
+        builds.push((" (baseline)", baseline, sdk));
+    }
     let mut rows = Vec::new();
-    for site in &SITES {
-        let mut cluster = deploy(run, site)?;
+    for (site, (label, program, sdk)) in SITES.iter().flat_map(|site| builds.iter().map(move |build| (site, build))) {
+        let mut cluster = deploy(run, program, site)?;
         let mut gaps = TRIALS.map(|_| Runs::default());
         // The trials take turns, because an active node waits longer for a standby that it keeps losing.
         for _ in 0..rounds {
@@ -59,7 +64,7 @@ pub fn measure(run: &Run) -> Result<String> {
             }
         }
         let cells = gaps.iter().map(|gaps| gaps.summary("ms"));
-        rows.push(std::iter::once(site.name.to_owned()).chain(cells).collect());
+        rows.push(std::iter::once(format!("{}{label}", site.name)).chain(cells).collect());
     }
     let headings = [&["topology"][..], &TRIALS.map(|trial| trial.heading)].concat();
     Ok(format!(
@@ -71,8 +76,8 @@ pub fn measure(run: &Run) -> Result<String> {
     ))
 }
 
-fn deploy(run: &Run, site: &Site) -> Result<Cluster> {
-    let program = path(&run.args.program);
+fn deploy(run: &Run, program: &Path, site: &Site) -> Result<Cluster> {
+    let program = path(program);
     let mut cluster = Cluster::running(&program, site.nodes, "");
     let tiebreaker = cluster.host(CLIENT).address().to_string();
     let mut command = vec!["ha", "deploy"];
