@@ -189,10 +189,15 @@ impl Core {
             self.note_failure(why);
             self.search.tried.push(other);
             if let Waits::Answer(round) = &mut self.waits {
-                round.mismatches += usize::from(failure == Failure::Mismatch);
+                round.mismatches = if failure == Failure::Mismatch { round.mismatches + 1 } else { 0 };
             }
         }
         self.search.current = Some(url);
+    }
+
+    /// The addresses in the settings, which are all that the next job with them will know.
+    pub(super) fn given_addresses(&self) -> Vec<&str> {
+        self.record.urls.iter().filter_map(|url| url.split('/').nth(2)).take(MAX_ADDRESSES).collect()
     }
 
     /// Moves on to the next URL. Returns false if all have been tried, so that a new pass begins.

@@ -30,6 +30,8 @@ struct Extended<'a> {
     end_borrowing: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     authorize: Option<Carried<'a>>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    known_addresses: Vec<&'a str>,
 }
 
 impl Core {
@@ -151,9 +153,10 @@ impl Core {
         let open = self.record.pending.as_ref().map(|pending| &pending.wanted);
         let end_borrowing = is_authorize && matches!(open, Some(Wanted::Authorize { ends_borrowing: true, .. }));
         let authorize = if payload.kind == RequestType::Register { self.carried() } else { None };
-        let bytes =
-            serde_json::to_vec(&Extended { payload, separately, enforce, host, machine, end_borrowing, authorize })
-                .expect("a struct of strings and numbers always serialises");
+        let known_addresses = if payload.ephemeral == Some(true) { self.given_addresses() } else { Vec::new() };
+        let extended =
+            Extended { payload, separately, enforce, host, machine, end_borrowing, authorize, known_addresses };
+        let bytes = serde_json::to_vec(&extended).expect("a struct of strings and numbers always serialises");
         let body = serde_json::to_vec(&Jws::sign(key, header, &bytes)?).expect("a struct of strings always serialises");
         Ok((body, sha256(&bytes)))
     }

@@ -45,9 +45,10 @@ pub(super) fn for_browsers(
     from_cluster_ca(identity, &own_hosts(config), state.settings(), now)
 }
 
-/// The public address of this node, and the one on which it listens.
-fn own_hosts(config: &Config) -> [String; 2] {
-    [config.public_address(), config.address.to_string()]
+/// The public address of this node, the one on which it listens, and the one that it advertises.
+fn own_hosts(config: &Config) -> Vec<String> {
+    let advertised = config.advertised().map(|(host, _)| host.to_owned());
+    [config.public_address(), config.address.to_string()].into_iter().chain(advertised).collect()
 }
 
 fn from_cluster_ca(

@@ -70,6 +70,16 @@ enum Verb {
         #[command(flatten)]
         yes: Yes,
     },
+    /// List the products and jobs that know too few addresses of this server.
+    ///
+    /// Those that are not cut off now would be after a failover.
+    #[command(after_help = "Examples:\n  licraft instance stranded\n  licraft instance stranded --search ann")]
+    Stranded(Search),
+    /// Stop counting stranded products that are gone.
+    ///
+    /// They keep their registration and their licenses.
+    #[command(after_help = "Examples:\n  licraft instance dismiss 1042 1043\n  licraft instance dismiss --all")]
+    Dismiss(super::stranded::DismissArgs),
 }
 
 #[derive(clap::Args, Debug)]
@@ -111,6 +121,8 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
     match args.verb {
         Verb::Respond(args) => super::answer_file::run(args, context).await?,
         Verb::List(args) => list(args, context).await?,
+        Verb::Stranded(search) => super::stranded::list(search, context).await?,
+        Verb::Dismiss(args) => super::stranded::dismiss(args, context).await?,
         Verb::Show(named) => {
             let instance = context.call(InstanceRef::from(named), InstancesClient::show).await?;
             show(&instance, context.format);

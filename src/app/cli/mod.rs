@@ -48,6 +48,7 @@ mod report_table;
 mod rule_file;
 mod seat;
 mod settings;
+mod stranded;
 mod stream;
 mod sync;
 mod terminal;

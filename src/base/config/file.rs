@@ -21,6 +21,8 @@ pub(super) struct File {
     pub(super) address: Option<IpAddr>,
     #[serde(default, deserialize_with = "host")]
     host: Option<String>,
+    #[serde(default, deserialize_with = "advertise")]
+    advertise: Option<(String, Option<u16>)>,
     #[serde(default)]
     raft: RaftFile,
     #[serde(default)]
@@ -129,6 +131,7 @@ impl File {
                 name: self.name,
                 role: self.role,
                 host: self.host,
+                advertise: self.advertise,
                 raft_host: self.raft.host,
                 wildcard_ports: self.https.wildcard_ports(address),
                 proxy_from: self.https.proxy_from,
@@ -202,6 +205,16 @@ fn listen<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<SocketAdd
         ))
     })?;
     Ok(Some(address))
+}
+
+fn advertise<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<(String, Option<u16>)>, D::Error> {
+    let text = String::deserialize(deserializer)?;
+    let bare = text.strip_circumfix('[', ']').unwrap_or(&text);
+    let (host, port) = super::split_port(&text).map_or((bare, None), |(host, port)| (host, Some(port)));
+    let is_nowhere = |host: &str| host.parse().is_ok_and(|ip: IpAddr| ip.is_unspecified() || ip.is_multicast());
+    let host = super::host(host).filter(|host| port != Some(0) && !is_nowhere(host));
+    let wrong = || de::Error::custom(format!("`{text}` is not HOST or HOST:PORT, as in \"203.0.113.5:9443\""));
+    Ok(Some((host.ok_or_else(wrong)?, port)))
 }
 
 fn host<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<String>, D::Error> {

@@ -95,6 +95,7 @@ struct Said {
     name: Option<String>,
     role: Option<NodeRole>,
     host: Option<String>,
+    advertise: Option<(String, Option<u16>)>,
     raft_host: Option<String>,
     proxy_from: Vec<Network>,
     wildcard_ports: Vec<u16>,
@@ -195,6 +196,12 @@ impl Config {
     #[must_use]
     pub fn public_address(&self) -> String {
         self.said.host.clone().unwrap_or_else(|| self.address.to_string())
+    }
+
+    /// The host and the port at which products reach this node through a NAT.
+    #[must_use]
+    pub fn advertised(&self) -> Option<(&str, u16)> {
+        self.said.advertise.as_ref().map(|(host, port)| (host.as_str(), port.unwrap_or(self.https.product.port())))
     }
 
     /// The same for Raft.

@@ -130,9 +130,9 @@ pub use privacy::{ERASED_PER_COMMAND, NAME_RETENTION_DAYS, NameSweep, PastKey, P
 pub use products::{
     Affected, CONTACT_GRACE, Chain, Device, Duplicate, Holder, ID_CERTIFICATE_EXPIRING, IdCertificate, Instance,
     InstanceChange, LAPSE_GRACE, LAPSES_PER_APPLY, LastAnswer, LastRequest, Link, MAX_CLAIMS, MAX_DEVICES, MAX_FORKS,
-    MAX_INSTANCES, MAX_REVOKED, OverUsed, RENEW_IN_COMPLIANCE, RENEW_OUT_OF_COMPLIANCE, REVOCATION_LIST_LIFE,
-    REVOCATION_LIST_PERIOD, REVOKED_BLOCK, REVOKED_BLOCKS_PER_APPLY, Readmitted, Registered, Revocation,
-    RevocationList, RevocationReason, RevokedBlock, Sender, Stranded, Udi,
+    MAX_INSTANCES, MAX_REVOKED, NameTarget, OverUsed, RENEW_IN_COMPLIANCE, RENEW_OUT_OF_COMPLIANCE,
+    REVOCATION_LIST_LIFE, REVOCATION_LIST_PERIOD, REVOKED_BLOCK, REVOKED_BLOCKS_PER_APPLY, Readmitted, Registered,
+    Revocation, RevocationList, RevocationReason, RevokedBlock, Sender, Stranded, StrandedParty, StrandedProduct, Udi,
 };
 pub use queue::{MAX_WAITERS, PLACE_SECONDS, PastWait, QueueClock, SeparateWait, WaitPart, WaitTurn, Waiter};
 pub use requests::{Authorization, InstanceAction, LicenseStatus};
@@ -143,10 +143,11 @@ pub use seats::{
 };
 pub use secrets::{BatchAuth, MAX_LONG_SECRET, Seal, Sealed, Sealing, SealingKeyId, is_genuine};
 pub use server::{
-    CLOCK_JUMP, HostPeriod, LICENSES_EXPIRING_DAYS, LIVES, LONGEST_OUTAGE, MAX_ADDRESSES, MAX_LICENSES_EXPIRING_DAYS,
-    MAX_MEMBERS, MAX_MESSAGE_OF_THE_DAY, MAX_NAMED_SETTINGS, MAX_PASSWORD_BYTES, MAX_RESTORE_MARK, MAX_RESTORES_KEPT,
-    MAX_ROLE_CHANGES, MIN_PASSWORD_BYTES, Marks, Member, Meta, RESTORE_MARK_SHIFT, RESTORED_IDS, RESTORED_LISTS,
-    RESTORED_TERMS, RESUME_GRACE, Retirement, RoleChange, Settings, UsedHosts,
+    AddressNote, Advertised, CLOCK_JUMP, HostPeriod, JobHosts, JobOrigin, LICENSES_EXPIRING_DAYS, LIVES,
+    LONGEST_OUTAGE, MAX_ADDRESSES, MAX_JOB_HOSTS, MAX_JOB_ORIGINS, MAX_LICENSES_EXPIRING_DAYS, MAX_MEMBERS,
+    MAX_MESSAGE_OF_THE_DAY, MAX_NAMED_SETTINGS, MAX_PASSWORD_BYTES, MAX_RESTORE_MARK, MAX_RESTORES_KEPT,
+    MAX_ROLE_CHANGES, MIN_PASSWORD_BYTES, Marks, Member, Meta, NOTES_PER_COMMAND, RESTORE_MARK_SHIFT, RESTORED_IDS,
+    RESTORED_LISTS, RESTORED_TERMS, RESUME_GRACE, Retirement, RoleChange, Settings, StoredAddressNote, UsedHosts,
 };
 pub use state::{Changes, Outcome, Record, RecordKey, State, UPKEEP};
 pub use synchronization::{

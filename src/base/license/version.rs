@@ -228,6 +228,12 @@ impl State {
         self.data_version() >= 12
     }
 
+    /// Whether all nodes keep [`crate::AddressNote`] and [`crate::Advertised`].
+    #[must_use]
+    pub fn has_address_notes(&self) -> bool {
+        self.data_version() >= 12
+    }
+
     /// Whether all nodes expect the short wait of a pair's standby.
     #[must_use]
     pub fn has_short_takeover(&self) -> bool {

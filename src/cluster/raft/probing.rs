@@ -23,6 +23,8 @@ pub struct Probing {
     /// The addresses in its node file, which may be DNS names.
     pub public_address: Option<String>,
     pub cluster_address: Option<String>,
+    /// See [`license::Advertised`].
+    pub advertised: Option<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -108,6 +110,7 @@ impl From<Probing> for pb::Probing {
             virtual_address: probing.virtual_address.map(|address| address.to_string()),
             public_address: probing.public_address,
             cluster_address: probing.cluster_address,
+            advertised: probing.advertised,
             busy: probing.busy,
             misplaced: probing.misplaced,
             neighbours: probing.neighbours.into_iter().map(u32::from).collect(),
@@ -131,6 +134,7 @@ impl From<pb::Probing> for Probing {
             virtual_address: probing.virtual_address.and_then(|address| address.parse().ok()),
             public_address: probing.public_address,
             cluster_address: probing.cluster_address,
+            advertised: probing.advertised,
             busy: probing.busy,
             misplaced: probing.misplaced,
             neighbours: probing.neighbours.into_iter().take(MAX_NEIGHBOURS).map(Ipv4Addr::from).collect(),

@@ -7,6 +7,7 @@ package licraft
 import (
 	"errors"
 	"reflect"
+	"strings"
 )
 
 const (
@@ -136,6 +137,16 @@ func (a *Agent) urls() []string {
 		first = a.givenURLs[0]
 	}
 	return union([]string{first}, a.search.hints, learned.URLs, a.offeredURLs, a.givenURLs, a.formerURLs(), a.spareURLs)
+}
+
+// givenAddresses are all that the next job with the same settings will know.
+func (a *Agent) givenAddresses() []string {
+	addresses := []string{}
+	for _, url := range union(a.offeredURLs, a.givenURLs) {
+		address, _, _ := strings.Cut(strings.TrimPrefix(url, "https://"), "/")
+		addresses = append(addresses, address)
+	}
+	return addresses
 }
 
 // formerURLs were learned with another CA. A rotation of the keys changes the CA in the connection string, so they may

@@ -135,6 +135,7 @@ func (a *Agent) payload(r *request) object {
 		p["software_version"] = a.sharedRelease().Version
 		if c.Ephemeral {
 			p["token"], p["ephemeral"], p["must_understand"] = a.jobToken, true, []string{"ephemeral"}
+			p["known_addresses"] = a.givenAddresses()
 		} else if r.Token == "" {
 			p["certificate"] = s.Certificate
 		}

@@ -263,7 +263,9 @@ impl<'a> Field<'a> {
             Weight::Decisive => !self.runners.iter().any(|runner| is_earlier(runner, outcome.sent)),
             Weight::Mismatch | Weight::Unreachable | Weight::Standby => false,
         };
-        self.outcomes.iter().any(decides) || self.runners.is_empty() && self.next_start().is_none()
+        // To wait for a repeated connection attempt would leave the other addresses unwatched.
+        let is_awaited = |runner: &Runner<'_>| !runner.is_repeat || matches!(runner.stage, Stage::Sent(..));
+        self.outcomes.iter().any(decides) || !self.runners.iter().any(is_awaited) && self.next_start().is_none()
     }
 
     /// Waits until a runner can go on, or the next one must start.

@@ -35,8 +35,8 @@ pub use route::{Forwarder, Route};
 pub use service::{Parts, Service};
 pub use services::licenses::{each_license, policy};
 pub use services::{
-    api_client_message, backup_data, backup_name, manifest_message, rule_kind, seat_rule_kind, user_message,
-    virtual_account_message,
+    api_client_message, backup_data, backup_name, manifest_message, rule_kind, seat_rule_kind, uncovered_browser_host,
+    user_message, virtual_account_message,
 };
 pub use sync_control::{Imported, SyncControl};
 pub use view::View;

@@ -68,7 +68,9 @@ macro_rules! done {
 done! {
     Saved "saved" "Saved.",
     Retargeted "retargeted" "Nothing has been transferred yet. Check the balances for this target.",
-    Deployed "deployed" "The cluster is deployed. Use the virtual IP from now on.",
+    Deployed "deployed" "The cluster is deployed.",
+    DeployedWithVip "deployed-with-vip" "The cluster is deployed. Use the virtual IP from now on.",
+    DeployedUncovered "deployed-uncovered" "The cluster is deployed. Browsers are sent to an address that your imported certificate does not cover; see the Security page.",
     Named "named" "The name is set. Use it from now on.",
     TestDelivered "test-delivered" "The test was delivered.",
     ReceiverDeleted "receiver-deleted" "Channel deleted.",
@@ -97,6 +99,7 @@ done! {
     GroupDeleted "group-deleted" "Group deleted.",
     SeatFreed "seat-freed" "Seat freed.",
     WaitCancelled "wait-cancelled" "Removed from the queue.",
+    Dismissed "dismissed" "Product dismissed.",
     ReporterRemoved "reporter-removed" "Product removed. Central keeps its usage totals.",
     CentralAnswered "central-answered" "Central has responded. The list shows the result.",
     CentralAsked "central-asked" "Saved. Central will respond at the next synchronization.",

@@ -56,6 +56,7 @@ const ENTRIES: &[Entry] = &[
     administration("/security", "Security", "shield", Action::Look),
     administration("/notices", "Notifications", "", Action::ManageSettings),
     administration("/backups", "Backups", "download", Action::ManageCluster),
+    administration("/stranded", "Stranded Products", "", Action::Look),
     administration("/network", "Network", "", Action::Look),
     administration("/settings", "Settings", "sliders", Action::ManageSettings),
     administration("/privacy", "Privacy", "", Action::ManageSettings),
@@ -78,7 +79,12 @@ const TABS: &[&[(&str, &str)]] = &[
     &[("/alerts", "Open"), ("/alerts/log", "History"), ("/alerts/expiry", "Expiry Dates")],
     &[("/accounts", "Accounts"), ("/accounts/requests", "Account Requests"), ("/accounts/log", "Event Log")],
     &[("/high-availability", "Host"), ("/high-availability/log", "Event Logs")],
-    &[("/administration", "Status"), ("/network", "Network"), ("/support", "Support Center")],
+    &[
+        ("/administration", "Status"),
+        ("/network", "Network"),
+        ("/stranded", "Stranded Products"),
+        ("/support", "Support Center"),
+    ],
     &[
         ("/settings", "General"),
         ("/notices", "Notifications"),
@@ -173,7 +179,7 @@ impl Entry {
             "/high-availability" => clustered(state) && !viewer.retired,
             // On a retired node, this data is out of date, and nothing can be changed.
             "/offline" | "/network" | "/backups" | "/support" | "/preferences" | "/notices" | "/setup"
-            | "/register" | "/connect" => !viewer.retired,
+            | "/register" | "/connect" | "/stranded" => !viewer.retired,
             _ => true,
         }
     }

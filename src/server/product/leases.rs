@@ -6,7 +6,7 @@ use super::context::{ProductContext, Serving};
 use super::copies::Copies;
 use super::idle::IdleReports;
 use super::queue::{Pace, Ranks};
-use super::stranded::Sightings;
+use super::sightings::Sightings;
 use license::{Command, InstanceId, LEASES_PER_COMMAND, Millis, Seat, Silent, State, UPKEEP};
 use net::Problem;
 use parking_lot::Mutex;
@@ -99,7 +99,11 @@ impl Leases {
     /// Frees the seats of silent holders, chooses idle ones and counts stranded products, while this node is active.
     /// Never returns.
     pub async fn watch(self: Arc<Self>) {
-        tokio::join!(self.watch_silence(), self.idle.watch(&self.context), self.sightings.watch(&self.context));
+        tokio::join!(
+            self.watch_silence(),
+            self.idle.watch(&self.context),
+            super::stranded::watch(&self.context, &self.sightings)
+        );
     }
 
     async fn watch_silence(&self) {

@@ -27,6 +27,7 @@ mod rejections;
 mod reports;
 mod request;
 mod service;
+mod sightings;
 mod stranded;
 
 pub use addresses::Listener;
@@ -38,6 +39,7 @@ pub use handler::{Routers, out_of_service, router, routers};
 pub use keyring::INSTANCE_URI;
 pub use leases::Leases;
 pub use pools::SHOW_HOLDERS;
+pub use stranded::name_target;
 
 /// How far a product's clock may differ, in milliseconds. With a larger difference, dates in certificates
 /// and answers have no meaning.

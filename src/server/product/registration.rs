@@ -1,6 +1,6 @@
 //! The requests without an instance ID: the time, and a registration with a token or with an ID certificate.
 
-use super::addresses::Arrival;
+use super::addresses::{Arrival, known_addresses};
 use super::answer::{Attributed, Signed};
 use super::crl::crl_url;
 use super::devices::respell_registration;
@@ -50,6 +50,7 @@ impl Service {
         };
         let Ok(_place) = self.registrations.try_acquire() else { return Err(no_place()) };
         envelope.verify().map_err(|p| self.charge(source, p))?;
+        let known = known_addresses(&mut payload, &bytes);
         let first_request = self.first_request(&mut payload, &bytes, account, source);
         let ask = self.attribute(&signer, &bytes, &payload);
         if let Err(problem) = self.check_clock(&payload) {
@@ -79,10 +80,14 @@ impl Service {
         let (request, circumstances) = first_request.unzip();
         let outcome = self.register(&token_hash, command, request).await?;
         self.note_rejection(&outcome, &token_hash, &product, source).await;
-        match &outcome {
-            Outcome::Registered(registered) => self.note_arrival(registered.instance, learns, arrival),
-            Outcome::Authorized(authorization) => self.note_arrival(authorization.instance, learns, arrival),
-            _ => {}
+        let instance = match &outcome {
+            Outcome::Registered(registered) => Some(registered.instance),
+            Outcome::Authorized(authorization) => Some(authorization.instance),
+            _ => None,
+        };
+        if let Some(instance) = instance {
+            self.note_arrival(instance, learns, arrival);
+            self.note_job(instance, &known, arrival);
         }
         match (outcome, circumstances) {
             (Outcome::Authorized(authorization), Some(circumstances)) => {

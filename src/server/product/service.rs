@@ -240,6 +240,9 @@ impl Service {
             }
         };
         self.note_arrival(id, learns_addresses(&payload), arrival);
+        if payload.borrow_days.is_some() {
+            self.note_borrower(id);
+        }
         let needs_address = has_moved || (records_denials && payload.kind == RequestType::Authorize);
         let address = if needs_address { address } else { None };
         let extensions = request::extensions(&mut payload, &bytes, has_backfill);

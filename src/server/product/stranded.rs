@@ -1,11 +1,11 @@
-//! Records the hosts that products use, and keeps the alerts about products that know too few of them.
+//! Keeps the alerts about products that know too few of this server's addresses.
 
 use super::context::{ProductContext, Serving};
+use super::sightings::Sightings;
 use license::{
-    Affected, AlertKey, AlertKind, AlertValues, Command, InstanceId, NewAlert, Severity, State, Stranded, Text, UPKEEP,
+    Affected, AlertKey, AlertKind, AlertValues, Command, NameTarget, NewAlert, Settings, Severity, State, Stranded,
+    Text, UPKEEP,
 };
-use parking_lot::Mutex;
-use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
@@ -13,61 +13,54 @@ use tokio::time::{Instant, sleep};
 const LOOK: Duration = Duration::from_secs(1);
 /// A count reads every instance. It takes at most one part in so many of the time.
 const COUNT_SHARE: u32 = 200;
-const SIGHTINGS_PER_COMMAND: usize = 1_000;
-/// Jobs come and go, but the next one has the same connection string. So their alert stays for this long.
-const AFTER_LAST_JOB: Duration = Duration::from_hours(1);
 /// An alert names at most so many hosts.
 const NAMED_HOSTS: usize = 3;
 
-/// What requests have shown, until it is recorded. See [`Command::NoteUsedHosts`].
-#[derive(Default)]
-pub(super) struct Sightings(Mutex<BTreeMap<InstanceId, Option<String>>>);
-
-impl Sightings {
-    pub fn note(&self, instance: InstanceId, host: Option<String>) {
-        self.0.lock().insert(instance, host);
-    }
-
-    /// Never returns.
-    pub async fn watch(&self, context: &ProductContext) {
-        let mut pause = LOOK;
-        let mut last_job: Option<Instant> = None;
-        loop {
-            sleep(pause).await;
-            if context.serving.serving() != Serving::Active || !context.ledger.state().has_product_addresses() {
-                continue;
-            }
-            self.record(context).await;
-            let began = Instant::now();
-            let state = context.ledger.state();
-            let stranded = state.stranded();
-            pause = LOOK.max(began.elapsed() * COUNT_SHARE);
-            if stranded.after_failover.has_jobs {
-                last_job = Some(began);
-            }
-            let awaits_jobs =
-                last_job.is_some_and(|at| at.elapsed() < AFTER_LAST_JOB) && state.product_hosts().len() > 1;
-            if stranded.after_failover.count > 0 || !awaits_jobs {
-                keep(context, &state, Stranded::NODE_ADDRESS, at_one_node(&stranded)).await;
-            }
-            keep(context, &state, Stranded::FORMER_ADDRESS, at_no_node(&stranded.now)).await;
+/// Never returns.
+pub(super) async fn watch(context: &ProductContext, sightings: &Sightings) {
+    let mut pause = LOOK;
+    loop {
+        sleep(pause).await;
+        if context.serving.serving() != Serving::Active || !context.ledger.state().has_product_addresses() {
+            continue;
         }
-    }
-
-    async fn record(&self, context: &ProductContext) {
+        sightings.record(context).await;
         let state = context.ledger.state();
-        let mut sightings = std::mem::take(&mut *self.0.lock());
-        let removed = state.instances_with_used_hosts().filter(|id| state.instance(*id).is_none());
-        sightings.extend(removed.map(|id| (id, None)));
-        for part in Vec::from_iter(sightings).chunks(SIGHTINGS_PER_COMMAND) {
-            let command = Command::NoteUsedHosts { sightings: part.to_vec() };
-            if let Err(error) = context.ledger.propose(0, UPKEEP, command).await {
-                tracing::info!(%error, "the addresses that products use could not be recorded; it is tried again");
-                let mut pending = self.0.lock();
-                part.iter().cloned().for_each(|(id, host)| _ = pending.entry(id).or_insert(host));
-            }
+        let name = name_target(&state).await;
+        let began = Instant::now();
+        let stranded = state.stranded(&name);
+        pause = LOOK.max(began.elapsed() * COUNT_SHARE);
+        keep(context, &state, Stranded::NODE_ADDRESS, at_one_node(&state, &stranded)).await;
+        keep(context, &state, Stranded::FORMER_ADDRESS, at_no_node(&stranded.now)).await;
+        let nodes = Vec::from_iter(state.unadvertised_nodes(&name).into_iter().map(Text::new));
+        let is_due = state.has_address_notes() && !nodes.is_empty();
+        keep(context, &state, Stranded::OUTSIDE_ADDRESS, is_due.then_some(AlertValues::NodesUnadvertised { nodes }))
+            .await;
+    }
+}
+
+/// Where the host common name leads, as this node sees it.
+pub async fn name_target(state: &State) -> NameTarget {
+    let settings = state.settings();
+    let name = &settings.host_common_name;
+    // Each host of the server, with its spelling in the records.
+    let inside = settings.shared_hosts().into_iter().chain(state.data_nodes().map(|node| node.public_address.clone()));
+    let outside = state.advertised_addresses().map(|address| (Settings::host_of(address).to_owned(), address.clone()));
+    let hosts = Vec::from_iter(inside.map(|host| (host.clone(), host)).chain(outside));
+    if let Some((_, target)) = hosts.iter().find(|(host, _)| host == name) {
+        return NameTarget::Host(target.clone());
+    }
+    if name.is_empty() {
+        return NameTarget::Unknown;
+    }
+    let Ok(addresses) = net::resolve(name).await else { return NameTarget::Unknown };
+    for (host, target) in hosts {
+        if net::resolve(&host).await.is_ok_and(|own| own.iter().any(|address| addresses.contains(address))) {
+            return NameTarget::Host(target);
         }
     }
+    // `/etc/hosts` often leads a host's own name to the loopback interface, which says nothing about products.
+    if addresses.iter().all(std::net::IpAddr::is_loopback) { NameTarget::Unknown } else { NameTarget::Elsewhere }
 }
 
 /// Raises, updates or clears one alert.
@@ -84,10 +77,11 @@ async fn keep(context: &ProductContext, state: &State, source: &str, values: Opt
     }
 }
 
-fn at_one_node(stranded: &Stranded) -> Option<AlertValues> {
+fn at_one_node(state: &State, stranded: &Stranded) -> Option<AlertValues> {
     let affected = &stranded.after_failover;
-    // Halfway through the advice, the old address is already free.
-    let free_host = stranded.now.hosts.first().map(Text::new);
+    // Halfway through the advice for agents that cannot learn, their address is already free.
+    let is_used = |host: &&String| state.instances_with_used_hosts().any(|id| state.used_hosts(id).contains(host));
+    let free_host = stranded.now.hosts.iter().find(is_used).map(Text::new);
     Some(AlertValues::ProductsAtOneNode {
         count: affected.count,
         hosts: hosts(affected)?,

@@ -109,10 +109,12 @@ pub fn assert_has_all_tables(site: &Site) {
     // The same commands pin the clock of a queue that has served a turn, and the start of an upgraded site's history.
     let queue_clocks = 66;
     let history_start = 67;
+    // The commands of version 12 pin the advertised addresses, and the notes that follow a job after a second.
+    let addresses = [68, 69];
     assert_eq!(
-        filled,
+        Vec::from_iter(filled.into_iter().filter(|table| !addresses.contains(table))),
         (1..=kinds)
-            .filter(|table| !overflow.contains(table) && !transient.contains(table))
+            .filter(|table| !overflow.contains(table) && !transient.contains(table) && !addresses.contains(table))
             .filter(|table| ![separate_waits, used_hosts, machines, queue_clocks, history_start].contains(table))
             .collect::<Vec<_>>(),
         "story.txt must leave a record in each table"

@@ -66,6 +66,11 @@ fn node_file() -> Vec<(&'static str, String, &'static str)> {
             "this host's address for the web UI, products and administration: its last address while the host has it, or else that of the default route",
         ),
         ("host", none(), "the DNS name at which the other nodes reach `address`; resolved for each connection"),
+        (
+            "advertise",
+            none(),
+            "`HOST` or `HOST:PORT` at which products reach this node [through a NAT](../cluster.md#nodes-behind-nat)",
+        ),
         ("name", code(name), "the name in the cluster; assigned during setup"),
         ("role", code("data"), "`data` or `witness`; assigned during setup"),
         ("data_dir", code(data_dir.display()), "the directory for all data and keys"),

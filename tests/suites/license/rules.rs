@@ -28,6 +28,7 @@ mod privacy;
 mod queue;
 mod requirement;
 mod sharing;
+mod stranded;
 mod substitution;
 mod terms;
 mod time;

@@ -1,5 +1,8 @@
 //! The life of a site. Its products get one connection string on the first day, and nobody touches them again.
 
+mod browser;
+mod stranded;
+
 use serde_json::Value;
 use std::fs::File;
 use std::process::{Command, Stdio};
@@ -23,8 +26,10 @@ impl Site {
         cluster.licensed();
         let order =
             "central entitle --smart-account Corp --virtual-account TEST-1 --license SEAT --name Seat --quantity 9";
-        cluster
-            .central(&[&order.split(' ').collect::<Vec<_>>()[..], &["--lease", LEASE, "--overage", "allow"]].concat());
+        cluster.central(
+            &[&order.split(' ').collect::<Vec<_>>()[..], &["--lease", LEASE, "--overage", "allow", "--borrow", "7"]]
+                .concat(),
+        );
         cluster.run(PRIMARY, &["sync", "now", "--account", "TEST-1"]);
         let connection = text(&cluster.json(PRIMARY, &["token", "create", "--no-expiry"]), "connection");
         assert!(connection.contains(&format!("@{FIRST}/")), "{connection}");

@@ -57,8 +57,9 @@ const PASSWORD: &str = "four unrelated words";
 const NOW: Millis = Millis(1_795_400_000_000);
 /// A text that products and users can put into the fields on the pages.
 const HOSTILE: &str = "<script>alert(1)</script>\"'><img src=x onerror=alert(2)>";
-const PAGES: [&str; 56] = [
+const PAGES: [&str; 57] = [
     "/",
+    "/stranded",
     "/high-availability",
     "/high-availability/log",
     "/licenses",
@@ -753,7 +754,7 @@ async fn every_answer_has_the_security_headers_and_nothing_inline() {
             assets.extend(paths.map(str::to_owned));
         }
     }
-    assert_eq!(assets.len(), 4, "{assets:?}");
+    assert_eq!(assets.len(), 5, "{assets:?}");
     for path in assets {
         let answer = gui.get(&path, "").await;
         assert_eq!(answer.status(), StatusCode::OK);
@@ -834,7 +835,7 @@ async fn hostile_texts_are_shown_as_texts_on_every_page() {
         assert!(html.len() < 100_000, "{path}: {} bytes", html.len());
     }
     gui.get("/search?q=onerror", &cookie).await.says("Notification channel");
-    let without = "/connect /accounts/requests /preferences /privacy /security/identities /backups /settings /support \
+    let without = "/stranded /connect /accounts/requests /preferences /privacy /security/identities /backups /settings /support \
                    /password /two-factor /reports";
     assert_eq!(plain.join(" "), without, "all other pages show such a text");
     // The name of the server is on all pages.
@@ -1357,6 +1358,7 @@ async fn a_retired_node_shows_its_last_data_and_a_notice_on_each_page() {
             "/setup",
             "/register",
             "/connect",
+            "/stranded",
         ];
         if gone.iter().any(|first| path.starts_with(first)) {
             assert_eq!((page.status(), page.header(LOCATION)), (StatusCode::SEE_OTHER, "/"), "there is no such page");

@@ -57,6 +57,16 @@ mod simulation {
     }
 
     #[test]
+    #[ignore = "long: builds the last release from git"]
+    fn a_pair_stays_safe_during_an_upgrade() {
+        let older = testkit::release(testkit::pins::RELEASES.last().unwrap().commit);
+        let setup = format!("--pair=tiebreaker --fence=false --older={}", older.display());
+        for episode in ["flapping", "lasting-fault", "suspended-leader"] {
+            simulate(&format!("1 --seeds=4 --episodes=2 --episode={episode} {setup}"));
+        }
+    }
+
+    #[test]
     fn the_node_with_the_better_link_serves() {
         for setup in ["--pair=tiebreaker --fence=false", "--topology=witness"] {
             simulate(&format!("1 --seeds={} --episodes=1 --episode=lossy-link {setup}", seeds(1, 12)));

@@ -11,8 +11,23 @@ pub fn requests() -> Vec<Requests> {
     server.run(Command::UseDataVersion { version: 12 });
     assert_eq!(server.state.data_version(), 12);
     channel_progress(&mut server);
+    addresses(&mut server);
     wrong_time(&mut server);
     vec![server.requests, defaults(11), defaults(12)]
+}
+
+fn addresses(server: &mut Server) {
+    let instance = server.state.instances(None).next().unwrap();
+    let Instance { id, token, .. } = *instance;
+    let origin = JobOrigin { token, host: "build-7".into(), user: "ann".into() };
+    let jobs = AddressNote::Jobs(JobHosts { origin, hosts: vec!["192.0.2.1".into()], seen: Millis(0) });
+    let [job, other_job] = [1, 2].map(|number| InstanceId(1_000_000 + number));
+    let notes = vec![(id, Some(AddressNote::BorrowsOnline)), (job, Some(jobs.clone())), (other_job, Some(jobs))];
+    server.run(Command::NoteAddresses { notes });
+    server.run(Command::DismissStranded { instances: vec![id, job] });
+    assert_eq!(Vec::from_iter(server.state.job_hosts().map(|(id, _)| id)), [other_job]);
+    server.run(Command::Advertise { node_id: 1, address: Some("203.0.113.5:9443".into()) });
+    assert!(server.state.advertised(1).is_some());
 }
 
 /// A clock is behind, and is then set far ahead. An administrator takes the skipped time back, and then central does.

@@ -28,6 +28,7 @@ pub const PAGES: &[Page] = &[
     page("seats", "/seats"),
     page("groups", "/groups"),
     page("rule-file", "/rule-file"),
+    page("stranded", "/stranded"),
     page("usage-reports", "/usage-reports"),
     page("conversions", "/conversions"),
     change("offline", "/offline"),

@@ -76,6 +76,12 @@ impl MemberKind {
 }
 
 impl Instance {
+    /// Can be empty.
+    #[must_use]
+    pub fn user(&self) -> &str {
+        self.holder.as_ref().map_or("", |holder| &holder.user)
+    }
+
     /// The host as rules see it.
     #[must_use]
     pub fn host(&self) -> Option<&str> {

@@ -22,7 +22,7 @@ use crate::requests::InstanceAction;
 use crate::rotation::Resealed;
 use crate::seats::Silent;
 use crate::secrets::{Sealed, SealingKeyId};
-use crate::server::{Member, Settings};
+use crate::server::{AddressNote, Member, Settings};
 use crate::state::{Outcome, Record, RecordKey};
 use crate::synchronization::{Receipts, Schedule, VendorAdvice};
 use crate::terms::{Entitlement, OverUse, Proofs, TermEnds};
@@ -706,6 +706,19 @@ pub enum Command {
     ConfirmTime {
         time: Millis,
         requested: Millis,
+    },
+    /// Replaces the note about each instance. `None` removes it.
+    NoteAddresses {
+        notes: Vec<(InstanceId, Option<AddressNote>)>,
+    },
+    /// These products no longer count as [`crate::Stranded`], until their next contact.
+    DismissStranded {
+        instances: Vec<InstanceId>,
+    },
+    /// Sets or removes the [`crate::Advertised`] address of a data node.
+    Advertise {
+        node_id: u64,
+        address: Option<String>,
     },
     #[cfg(feature = "next")]
     NoteUser {

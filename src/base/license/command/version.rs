@@ -20,7 +20,10 @@ impl Command {
         match self {
             #[cfg(feature = "next")]
             Self::NoteUser { .. } => 13,
-            Self::ConfirmTime { .. } => 12,
+            Self::ConfirmTime { .. }
+            | Self::NoteAddresses { .. }
+            | Self::DismissStranded { .. }
+            | Self::Advertise { .. } => 12,
             Self::NoteUsedHosts { .. } | Self::NoteInterruption { .. } | Self::KeepAttestation { .. } => 11,
             Self::WithOptions { options, command } if options.progress.is_some() => command.data_version().max(12),
             Self::WithOptions { options, command } => {

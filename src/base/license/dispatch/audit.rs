@@ -268,6 +268,12 @@ impl State {
             Command::NoteUser { name, note } => ("user-note", format!("{name} {note}")),
             // The audit log cannot be erased, so it must not have the name.
             Command::EraseUser { is_continued: false, .. } => ("privacy-erase", "a product user".to_owned()),
+            Command::DismissStranded { instances } => {
+                ("instance-dismiss", Vec::from_iter(instances.iter().map(ToString::to_string)).join(", "))
+            }
+            Command::Advertise { node_id, address } => {
+                ("node-advertise", format!("node {node_id}: {}", address.as_deref().unwrap_or("none")))
+            }
             Command::AcceptClock { time } => ("clock-accept", format!("{} ms", time.0)),
             Command::Resume { .. }
             | Command::NoteGap { .. }
@@ -287,6 +293,7 @@ impl State {
             | Command::NoteAdvice { .. }
             | Command::NoteNeeds { .. }
             | Command::NoteUsedHosts { .. }
+            | Command::NoteAddresses { .. }
             | Command::NoteInterruption { .. }
             | Command::EraseUser { is_continued: true, .. }
             | Command::SetOfflinePeriod { .. }

@@ -167,6 +167,9 @@ impl<'a> Apply<'a> {
                 self.note_interruption(*node_id, *term, cause, *gap_ms)
             }
             Command::NoteUsedHosts { sightings } => self.note_used_hosts(sightings),
+            Command::NoteAddresses { notes } => self.note_addresses(notes),
+            Command::DismissStranded { instances } => self.dismiss_stranded(instances),
+            Command::Advertise { node_id, address } => self.advertise(*node_id, address.as_deref()),
             Command::NoteEvent { event } => self.note_event(event, options.event.as_deref()),
             Command::NoteAccess { access } => check_access(access).map(|()| Outcome::Done),
             Command::CreateUser { user } => self.create_user(user),

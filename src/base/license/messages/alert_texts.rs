@@ -5,7 +5,7 @@ use super::event_texts::{clock_jump, duplicate, token_fault, token_name};
 use super::{
     AlertValues, CopyEffect, Credential, DenialRemedy, Grace, Text, counted, licenses, listed, printable, sentence,
 };
-use crate::basics::{InstanceId, Millis, TokenId};
+use crate::basics::{Millis, TokenId};
 
 pub(super) const RENEW: &str = "Renew the subscription with the vendor, then run `licraft sync now`.";
 const SYNCHRONIZE: &str = "Run `licraft sync now`, or `licraft sync export-request` on an offline server.";
@@ -151,7 +151,7 @@ impl AlertValues {
                     if *effect == CopyEffect::Removed { "acknowledge this alert" } else { "remove this instance" }
                 ),
             ),
-            Self::ProductsAtOneNode { count, hosts, free_host, instances } => {
+            Self::ProductsAtOneNode { count, hosts, free_host, .. } => {
                 let host = hosts.first().map_or("", |host| host);
                 let remedy = match free_host {
                     Some(free) => format!("run `licraft ha deploy --vip {free}`"),
@@ -159,31 +159,36 @@ impl AlertValues {
                 };
                 text(
                     format!(
-                        "{} {} the cluster only at a node's own address ({}), and would not survive a failover or a \
-                         switchover.",
+                        "{} {} the cluster only at a node's own address ({}), and would not survive a failover.",
                         counted(*count, "product"),
                         if *count == 1 { "reaches" } else { "reach" },
                         listed(hosts)
                     ),
                     format!(
-                        "Products with a current SDK learn all addresses at their next contact. For older ones, {remedy}. {}",
-                        examples(*count, instances)
+                        "List them with `licraft instance stranded`. Products learn all addresses at their next contact, \
+                         and jobs need the current connection string. For an SDK before 0.7.0, {remedy}."
                     ),
                 )
             }
-            Self::ProductsAtFormerAddress { count, hosts, instances } => text(
+            Self::ProductsAtFormerAddress { count, hosts, .. } => text(
                 format!(
                     "{} {} only addresses that this server no longer has ({}).",
                     counted(*count, "product"),
                     if *count == 1 { "knows" } else { "know" },
                     listed(hosts)
                 ),
+                "List them with `licraft instance stranded`, and give them the connection string from `licraft token \
+                 list --reveal`. They stay registered. Or give the server such an address again; an additional address \
+                 must also be its `host-common-name`.",
+            ),
+            Self::NodesUnadvertised { nodes } => text(
                 format!(
-                    "Give the server such an address again; an additional address must also be its `host-common-name`. \
-                     Or give these products the connection string from `licraft token list --reveal`. They stay \
-                     registered. {}",
-                    examples(*count, instances)
+                    "Products seem to come through a NAT, but know no outside address of {}. They would not survive a \
+                     failover or a switchover.",
+                    listed(nodes)
                 ),
+                "Give each data node its own `advertise` in its configuration file, and restart it. If one name leads to \
+                 whichever node is active, run `licraft ha deploy --name NAME` instead.",
             ),
 
             Self::TokenExpiring {
@@ -552,10 +557,4 @@ const fn one_copy(has_one_copy: bool) -> &'static str {
 
 fn cause(diagnosis: Option<&Text>) -> String {
     diagnosis.map(|diagnosis| format!(" Cause: {}", sentence(diagnosis))).unwrap_or_default()
-}
-
-fn examples(count: u64, instances: &[InstanceId]) -> String {
-    let ids = Vec::from_iter(instances.iter().map(ToString::to_string));
-    let more = if count > ids.len() as u64 { " and others" } else { "" };
-    format!("Instance IDs: {}{more}.", ids.join(", "))
 }

@@ -149,6 +149,7 @@ values! {
         #[kind = AlertKind::NodeMoved] NodeReplaced { node: Text, node_address: Text, is_witness: bool },
         #[kind = AlertKind::PortUnavailable]
         PortUnavailable { node: Text, listen_address: Text, purpose: Text, diagnosis: Text, step: Text },
+        #[kind = AlertKind::ProductsStranded] NodesUnadvertised { nodes: Vec<Text> },
     }
 }
 

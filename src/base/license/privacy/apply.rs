@@ -34,6 +34,7 @@ impl Apply<'_> {
             self.erase_names(*key, &eraser);
         }
         if !is_continued {
+            self.forget_job_origins(|origin| eraser.is_user(&origin.user) || eraser.is_user_or_host(&origin.host));
             self.inform(None, EventValues::ProductUserErased {});
         }
         Ok(Outcome::Done)

@@ -22,8 +22,8 @@ pub use limits::{ERASED_PER_COMMAND, NAME_RETENTION_DAYS};
 pub use records::{NameSweep, PastKey, PastTable};
 pub use traces::{Trace, UserTraces};
 
-use crate::basics::Millis;
-use crate::server::Settings;
+use crate::basics::{InstanceId, Millis};
+use crate::server::{AddressNote, JOB_HOSTS_LIFE, Settings, StoredAddressNote};
 use crate::state::State;
 
 impl Settings {
@@ -36,6 +36,22 @@ impl Settings {
 }
 
 impl State {
+    /// The notes that no longer apply, and those about jobs that are not expected again or may not be named.
+    pub fn outdated_address_notes(&self) -> impl Iterator<Item = InstanceId> + '_ {
+        let expected_since = Millis(self.meta.confirmed().0.saturating_sub(JOB_HOSTS_LIFE));
+        let kept_since = expected_since.max(self.names_kept_since().unwrap_or_default());
+        let is_outdated = move |stored: &&StoredAddressNote| match &stored.note {
+            AddressNote::Jobs(jobs) => {
+                jobs.seen < kept_since || self.tokens.row(&jobs.origin.token).is_none_or(|token| token.revoked)
+            }
+            AddressNote::BorrowsOnline => self.instance(stored.instance).is_none(),
+            AddressNote::Dismissed { last_contact } => {
+                self.instance(stored.instance).is_none_or(|instance| instance.last_contact != *last_contact)
+            }
+        };
+        self.address_notes.rows().filter(is_outdated).map(|stored| stored.instance)
+    }
+
     /// The time before which past records lose their names. It is the start of a day (UTC).
     pub(crate) fn names_kept_since(&self) -> Option<Millis> {
         let days = self.settings().name_retention_days()?;

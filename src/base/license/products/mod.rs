@@ -26,7 +26,7 @@ pub use records::{
     Sender, Udi,
 };
 pub use revocation::{Revocation, RevocationList, RevocationReason, RevokedBlock};
-pub use stranded::{Affected, Stranded};
+pub use stranded::{Affected, NameTarget, Stranded, StrandedParty, StrandedProduct};
 
 use crate::alerts::{AlertKey, AlertKind};
 use crate::basics::{AccountId, InstanceId, VirtualAccountId};

@@ -2,10 +2,10 @@
 //!
 //! Each response tells a product the current hosts. So the time of its last contact says what it knows, and the state
 //! keeps only one record for each change of the hosts. An agent that cannot learn has a record of its own, with the
-//! hosts at which it has been seen.
+//! hosts at which it has been seen. Jobs store nothing, so the addresses in their settings are recorded.
 
 use super::{Member, Settings};
-use crate::basics::{InstanceId, Millis};
+use crate::basics::{InstanceId, Millis, TokenId};
 use crate::state::State;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -28,6 +28,48 @@ pub struct UsedHosts {
     pub hosts: Vec<String>,
 }
 
+/// What else is known about the addresses of a product.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum AddressNote {
+    /// It outlasts the first job, whose ID it has.
+    Jobs(JobHosts),
+    /// It has borrowed over the network, so it will look for this server again.
+    BorrowsOnline,
+    /// An administrator has said that it is gone. Another contact ends this.
+    Dismissed { last_contact: Millis },
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StoredAddressNote {
+    pub instance: InstanceId,
+    pub note: AddressNote,
+}
+
+/// Jobs with the same origin are taken to have the same connection string.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct JobOrigin {
+    pub token: TokenId,
+    /// Both can be empty.
+    pub host: String,
+    pub user: String,
+}
+
+/// The hosts that the last job of an origin knew.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct JobHosts {
+    pub origin: JobOrigin,
+    pub hosts: Vec<String>,
+    pub seen: Millis,
+}
+
+/// Where products reach a data node from the other side of a NAT.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Advertised {
+    pub node_id: u64,
+    /// `HOST` or `HOST:PORT`, as in a URL.
+    pub address: String,
+}
+
 impl Settings {
     /// `HOST` or `HOST:PORT`, as in a URL.
     #[must_use]
@@ -38,15 +80,32 @@ impl Settings {
 }
 
 impl State {
-    pub(crate) fn data_nodes(&self) -> impl Iterator<Item = &Member> {
+    pub fn data_nodes(&self) -> impl Iterator<Item = &Member> {
         self.members().filter(|member| !member.is_retired() && !member.witness)
     }
 
-    /// The hosts that lead to whichever node is active. A host common name counts unless it is the address of a node.
+    /// Whether this is a cluster in which no address leads to whichever node is active.
+    #[must_use]
+    pub fn has_only_node_addresses(&self) -> bool {
+        self.settings.shared_hosts().is_empty() && self.data_nodes().count() > 1
+    }
+
+    /// See [`Advertised`].
+    #[must_use]
+    pub fn advertised(&self, node_id: u64) -> Option<&String> {
+        self.advertised.row(&node_id).map(|advertised| &advertised.address)
+    }
+
+    pub fn advertised_addresses(&self) -> impl Iterator<Item = &String> {
+        self.data_nodes().filter_map(|node| self.advertised(node.node_id))
+    }
+
+    /// The shared hosts, and a host common name that is not the address of a node.
     pub(crate) fn hosts_of_cluster(&self) -> Vec<String> {
         let common_name = &self.settings.host_common_name;
         let mut hosts = self.settings.shared_hosts();
-        let is_of_node = self.members().any(|member| member.public_address == *common_name);
+        let is_of_node = self.members().any(|member| member.public_address == *common_name)
+            || self.advertised_addresses().any(|address| Settings::host_of(address) == common_name);
         if !common_name.is_empty() && !is_of_node && !hosts.contains(common_name) {
             hosts.insert(0, common_name.clone());
         }
@@ -54,6 +113,7 @@ impl State {
     }
 
     /// The hosts for products. Behind a load balancer, they cannot reach the nodes, and must not learn their addresses.
+    /// An advertised address keeps its port.
     #[must_use]
     pub fn product_hosts(&self) -> Vec<String> {
         let names = self.settings.names();
@@ -61,9 +121,9 @@ impl State {
             return names.iter().map(|name| Settings::host_of(name).to_owned()).collect();
         }
         let mut hosts = self.hosts_of_cluster();
-        for node in self.data_nodes() {
-            if !hosts.contains(&node.public_address) {
-                hosts.push(node.public_address.clone());
+        for host in self.advertised_addresses().chain(self.data_nodes().map(|node| &node.public_address)) {
+            if !hosts.contains(host) {
+                hosts.push(host.clone());
             }
         }
         hosts
@@ -76,7 +136,18 @@ impl State {
         if !names.is_empty() {
             return names;
         }
-        self.product_hosts().iter().map(|host| Settings::address_of(host, port)).collect()
+        let address = |host: String| match self.advertised_addresses().any(|address| *address == host) {
+            true => host,
+            false => Settings::address_of(&host, port),
+        };
+        self.product_hosts().into_iter().map(address).collect()
+    }
+
+    /// The hosts that responses named at `time`.
+    #[must_use]
+    pub fn hosts_told_at(&self, time: Millis) -> &[String] {
+        let begun = self.host_periods.rows().take_while(|period| period.since <= time).last();
+        begun.or_else(|| self.host_periods.rows().next()).map_or(&[], |period| &period.hosts)
     }
 
     /// The hosts that products were told at some time after `since`, but that this server no longer has.
@@ -85,7 +156,8 @@ impl State {
         let ends = self.host_periods.keys().skip(1);
         let recent = self.host_periods.rows().zip(ends).filter(|(_, end)| **end > since);
         let mut hosts: BTreeSet<String> = recent.flat_map(|(period, _)| period.hosts.clone()).collect();
-        let current = self.hosts_of_cluster();
+        let mut current = self.hosts_of_cluster();
+        current.extend(self.advertised_addresses().cloned());
         hosts.retain(|host| !current.contains(host) && self.data_nodes().all(|node| node.public_address != *host));
         hosts
     }
@@ -107,5 +179,18 @@ impl State {
     /// The instances that have [`Self::used_hosts`]. Some may have been removed since.
     pub fn instances_with_used_hosts(&self) -> impl Iterator<Item = InstanceId> + '_ {
         self.used_hosts.keys().copied()
+    }
+
+    #[must_use]
+    pub fn address_note(&self, instance: InstanceId) -> Option<&AddressNote> {
+        self.address_notes.row(&instance).map(|stored| &stored.note)
+    }
+
+    /// The origins of recent jobs, each with its ID.
+    pub fn job_hosts(&self) -> impl Iterator<Item = (InstanceId, &JobHosts)> {
+        self.address_notes.rows().filter_map(|stored| match &stored.note {
+            AddressNote::Jobs(jobs) => Some((stored.instance, jobs)),
+            AddressNote::BorrowsOnline | AddressNote::Dismissed { .. } => None,
+        })
     }
 }

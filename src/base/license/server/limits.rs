@@ -47,3 +47,11 @@ pub const MAX_RESTORES_KEPT: usize = 16;
 pub const MAX_HOST_PERIODS: usize = 64;
 /// The hosts that are kept for one instance: enough for a virtual IP and three nodes.
 pub const MAX_USED_HOSTS: usize = 4;
+/// The hosts that are kept for the jobs of one origin: a name, two virtual IPs, and two addresses of three nodes.
+pub const MAX_JOB_HOSTS: usize = 9;
+/// Containers can have a new host name for each job. Beyond this number, the origins with the oldest jobs are dropped.
+pub const MAX_JOB_ORIGINS: usize = 10_000;
+/// A job that runs once a month still counts.
+pub const JOB_HOSTS_LIFE: u64 = 35 * Millis::DAY;
+/// The most instances in one command about their addresses.
+pub const NOTES_PER_COMMAND: usize = 1_000;

@@ -28,7 +28,7 @@ use crate::products::{Instance, Readmitted, RevocationList, RevokedBlock, Udi};
 use crate::queue::{PastWait, QueueClock, SeparateWait, WaitTurn, Waiter};
 use crate::seats::{SeatUse, Unreturned};
 use crate::secrets::Sealing;
-use crate::server::{HostPeriod, Member, Meta, RoleChange, Settings, UsedHosts};
+use crate::server::{Advertised, HostPeriod, Member, Meta, RoleChange, Settings, StoredAddressNote, UsedHosts};
 use crate::synchronization::{Conversion, SentAdvice};
 use crate::terms::License;
 use crate::tokens::Token;
@@ -261,6 +261,8 @@ records! {
     65 WaitTurn(instance: InstanceId) = map WaitTurn, wait_turns;
     66 QueueClock(va: VirtualAccountId, license: LicenseId) = map QueueClock, queue_clocks;
     67 HistoryStart = maybe HistoryStart, history_start;
+    68 AddressNote(instance: InstanceId) = map StoredAddressNote, address_notes;
+    69 Advertised(node_id: u64) = map Advertised, advertised;
 }
 
 impl State {

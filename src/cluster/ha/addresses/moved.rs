@@ -87,12 +87,17 @@ pub(crate) async fn unresolved(public: &str, cluster: &str) -> Option<String> {
     tokio::try_join!(net::resolve(public), net::resolve(&private)).err().map(|error| error.to_string())
 }
 
-/// The public and the cluster address that a member reports, if they are not the recorded ones.
-fn new_addresses(replica: &Replica, member: &Member) -> Option<(String, String)> {
-    let probing = match member.node_id == replica.options().node_id {
+/// The last report of a member about itself.
+pub(super) fn reported(replica: &Replica, member: &Member) -> Option<raft::Probing> {
+    match member.node_id == replica.options().node_id {
         true => (replica.options().probing)(),
         false => replica.peer_reports().into_iter().find(|report| report.node_id == member.node_id)?.probing,
-    }?;
+    }
+}
+
+/// The public and the cluster address that a member reports, if they are not the recorded ones.
+fn new_addresses(replica: &Replica, member: &Member) -> Option<(String, String)> {
+    let probing = reported(replica, member)?;
     let reported = probing.public_address.zip(probing.cluster_address);
     reported.filter(|(public, cluster)| *public != member.public_address || *cluster != member.cluster_address)
 }
@@ -261,6 +266,7 @@ pub async fn follow(replica: &Replica) {
         if replica.serves() {
             record_expected(replica).await;
             update(replica).await;
+            super::advertised::record(replica).await;
         }
         changes.next().await;
     }

@@ -126,7 +126,9 @@ impl<'a> Watcher<'a> {
         // Another machine that claims the address would claim it from the next node, too.
         let move_helps = since.elapsed() >= FRESH_PROBES && is_reached && self.sightings.present_stranger().is_none();
         let trouble = this.trouble.clone().filter(lasts).or_else(|| facts.unreached(this).filter(|_| move_helps));
-        let trouble = trouble.or_else(|| facts.lossy_link(this).filter(|_| facts.doubt(successor).is_none()));
+        // A bad link still serves better than a doubtful successor.
+        let trouble =
+            if facts.doubt(successor).is_none() { trouble.or_else(|| facts.lossy_link(this)) } else { trouble };
         let is_braked = since.elapsed() < self.brake.wait(facts.failed_takeover(successor).is_some());
         let trouble = if trying_address || is_braked { None } else { trouble };
         if trouble.is_none() && !this.leaves() {

@@ -382,6 +382,8 @@ async fn start_replica(
     options.leaving = Arc::new(move || *leaver.leaving.lock());
     health.probing.lock().public_address = Some(config.public_address());
     health.probing.lock().cluster_address = Some(config.cluster_address());
+    health.probing.lock().advertised =
+        config.advertised().map(|(host, port)| license::Settings::address_of(host, port));
     let prober = health.clone();
     let me = file.node_id;
     let own_report = own_report.clone();

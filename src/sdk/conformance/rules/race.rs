@@ -92,6 +92,8 @@ fn job(run: &mut Run) -> Result<()> {
         if begun.get_or_insert_with(Instant::now).elapsed() >= TAKEOVER {
             run.serve(sent)?;
             run.ends("ok")?;
+            let known = &run.saw("register")?["known_addresses"];
+            ensure!(*known == serde_json::json!([listener.local_addr()?, standby]), "`known_addresses` is {known}");
             ensure!(run.server.in_use("SEAT") == 1, "the job holds {} seats", run.server.in_use("SEAT"));
             return Ok(());
         }

@@ -74,6 +74,16 @@ impl proto::calls::Instances for Service {
         self.change(&call, command).await?;
         Ok(())
     }
+
+    async fn list_stranded(&self, request: Request<ListStrandedRequest>) -> Result<ListStrandedReply, AdminError> {
+        let (call, asked) = Call::split(request)?;
+        self.stranded(&call, asked).await
+    }
+
+    async fn dismiss_stranded(&self, request: Request<DismissStrandedRequest>) -> Result<(), AdminError> {
+        let (call, asked) = Call::split(request)?;
+        self.dismiss(&call, asked).await
+    }
 }
 
 impl Service {

@@ -31,6 +31,7 @@ mod rule_file;
 mod rule_request;
 mod seats;
 mod settings;
+mod stranded;
 mod sync;
 mod tokens;
 mod users;
@@ -39,6 +40,7 @@ mod vendors;
 pub use accounts::virtual_account_message;
 pub use api_clients::api_client_message;
 pub use backup::{backup_data, backup_name, manifest_message};
+pub use certificates::uncovered_browser_host;
 pub use rule_request::{rule_kind, seat_rule_kind};
 pub use users::{check_name, user_message};
 

@@ -216,7 +216,7 @@ impl Service {
         // A name has the port of the load balancer, which need not be that of the node.
         let is_common =
             |name: &String| ["", license::Settings::host_of(name)].contains(&settings.host_common_name.as_str());
-        if let Some(name) = settings.names().into_iter().find(is_common) {
+        if let Some(name) = settings.names().into_iter().chain(state.advertised_addresses().cloned()).find(is_common) {
             return format!("https://{name}{}", PATHS[0]);
         }
         let host = std::iter::once(&settings.host_common_name).chain(&settings.vip).find(|host| !host.is_empty());

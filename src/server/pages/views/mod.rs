@@ -43,6 +43,7 @@ pub(crate) mod security;
 mod settings;
 mod setup;
 mod standby;
+mod stranded;
 mod support;
 mod synchronization;
 mod token_extension;
@@ -99,6 +100,7 @@ pub fn routes() -> Router<Arc<App>> {
         .merge(conversions::routes())
         .merge(files::routes())
         .merge(reporters::routes())
+        .merge(stranded::routes())
         .merge(keys::routes())
         .merge(preferences::routes())
         .merge(privacy::routes())

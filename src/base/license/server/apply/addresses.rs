@@ -1,7 +1,10 @@
 //! Records the hosts that products have been told, or have used.
 
 use crate::basics::{InstanceId, MAX_TEXT, Reason, inputs, refuse};
-use crate::server::{HostPeriod, MAX_HOST_PERIODS, MAX_USED_HOSTS, UsedHosts};
+use crate::server::{
+    AddressNote, Advertised, HostPeriod, JobHosts, JobOrigin, MAX_HOST_PERIODS, MAX_JOB_HOSTS, MAX_JOB_ORIGINS,
+    MAX_USED_HOSTS, NOTES_PER_COMMAND, StoredAddressNote, UsedHosts,
+};
 use crate::state::{Apply, Done, Outcome};
 
 impl Apply<'_> {
@@ -34,6 +37,68 @@ impl Apply<'_> {
                 _ => drop(self.state.used_hosts.remove(instance, self.changes)),
             }
         }
+        Ok(Outcome::Done)
+    }
+
+    /// See [`crate::Command::NoteAddresses`].
+    pub fn note_addresses(&mut self, notes: &[(InstanceId, Option<AddressNote>)]) -> Done {
+        for (instance, note) in notes {
+            let note = match note.clone() {
+                Some(AddressNote::Jobs(mut jobs)) => {
+                    jobs.hosts.truncate(MAX_JOB_HOSTS);
+                    Some(AddressNote::Jobs(JobHosts { seen: self.now, ..jobs }))
+                }
+                note => note,
+            };
+            self.set_address_note(*instance, note);
+        }
+        if self.state.address_notes.len() > MAX_JOB_ORIGINS {
+            let mut origins = Vec::from_iter(self.state.job_hosts().map(|(id, jobs)| (jobs.seen, id)));
+            origins.sort_unstable();
+            origins.into_iter().rev().skip(MAX_JOB_ORIGINS).for_each(|(_, id)| self.set_address_note(id, None));
+        }
+        Ok(Outcome::Done)
+    }
+
+    /// See [`crate::Command::DismissStranded`].
+    pub fn dismiss_stranded(&mut self, instances: &[InstanceId]) -> Done {
+        if !(1..=NOTES_PER_COMMAND).contains(&instances.len()) {
+            return Err(refuse(Reason::Limit, format!("Name 1 to {NOTES_PER_COMMAND} products at once.")).at("ids"));
+        }
+        let note = |id: &InstanceId| match (self.state.address_note(*id), self.state.instance(*id)) {
+            (Some(AddressNote::Jobs(_)), _) => Ok((*id, None)),
+            (_, Some(instance)) => Ok((*id, Some(AddressNote::Dismissed { last_contact: instance.last_contact }))),
+            (_, None) => Err(refuse(Reason::NotFound, format!("There is no stranded product with the ID {id}."))),
+        };
+        for (instance, note) in instances.iter().map(note).collect::<Result<Vec<_>, _>>()? {
+            self.set_address_note(instance, note);
+        }
+        Ok(Outcome::Done)
+    }
+
+    /// Drops the notes about these jobs.
+    pub fn forget_job_origins(&mut self, is_meant: impl Fn(&JobOrigin) -> bool) {
+        let meant = self.state.job_hosts().filter(|(_, jobs)| is_meant(&jobs.origin));
+        Vec::from_iter(meant.map(|(id, _)| id)).into_iter().for_each(|id| self.set_address_note(id, None));
+    }
+
+    fn set_address_note(&mut self, instance: InstanceId, note: Option<AddressNote>) {
+        match note {
+            Some(note) => drop(self.state.address_notes.put(StoredAddressNote { instance, note }, self.changes)),
+            None => drop(self.state.address_notes.remove(&instance, self.changes)),
+        }
+    }
+
+    /// See [`crate::Command::Advertise`].
+    pub fn advertise(&mut self, node_id: u64, address: Option<&str>) -> Done {
+        match address {
+            Some(address) => {
+                inputs::text("address", address, MAX_TEXT)?;
+                self.state.advertised.put(Advertised { node_id, address: address.to_owned() }, self.changes);
+            }
+            None => drop(self.state.advertised.remove(&node_id, self.changes)),
+        }
+        self.note_product_hosts();
         Ok(Outcome::Done)
     }
 

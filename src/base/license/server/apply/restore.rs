@@ -52,6 +52,7 @@ impl Apply<'_> {
         let node = Text::new(&member.name);
         self.state.members.put(Member { joined: self.now, ..member }, self.changes);
         self.edit_settings().named.remove(Settings::DIRECT);
+        self.state.advertised.retain(self.changes, |_| false);
         self.note_product_hosts();
         self.end_sessions();
         self.forget_seats();

@@ -9,6 +9,7 @@ use crate::demand::{Need, Sequel};
 use crate::history::Severity;
 use crate::messages::EventValues;
 use crate::products::Instance;
+use crate::server::{AddressNote, JobHosts};
 use crate::state::{Apply, Index};
 use crate::synchronization::{SYNC_DROPPED, SYNC_DUE};
 use crate::tokens::Token;
@@ -167,6 +168,12 @@ impl Apply<'_> {
         state.reporters.revise(changes, |reporter| {
             present.date([&mut reporter.first_report, &mut reporter.last_report]);
             present.date(&mut reporter.last_acknowledgement);
+        });
+        state.address_notes.revise(changes, |stored| match &mut stored.note {
+            AddressNote::Jobs(JobHosts { seen: date, .. }) | AddressNote::Dismissed { last_contact: date } => {
+                present.date([date]);
+            }
+            AddressNote::BorrowsOnline => {}
         });
         state.waiters.revise(changes, |waiter| present.date([&mut waiter.since]));
         state.separate_waits.revise(changes, |wait| present.date(wait.parts.iter_mut().map(|part| &mut part.since)));

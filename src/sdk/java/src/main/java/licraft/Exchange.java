@@ -114,7 +114,8 @@ final class Exchange {
         }
         if (body.is("type", "register") && settings.ephemeral()) {
             payload = payload.with("token", s.jobToken, "certificate", null, "ephemeral", true,
-                    "must_understand", List.of("ephemeral"));
+                    "must_understand", List.of("ephemeral"),
+                    "known_addresses", settings.urls().stream().map(URI::getRawAuthority).toList());
         }
         boolean named = body.has("number") || body.is("type", "time") && !withToken;
         Json header = Json.of("alg", "EdDSA", "typ", "licraft-request+jws", "kid", named ? s.instance() : null,
@@ -233,7 +234,8 @@ final class Exchange {
     private static void warnOfIgnored(Answer answer) {
         List<String> ignored = answer.body().list("ignored", String.class);
         // An older server ignores these. It has no rule that needs them, or gets them in a request of their own.
-        ignored.removeAll(List.of("software_version", "release_date", "host", "machine", "end_borrowing", "authorize"));
+        ignored.removeAll(List.of("software_version", "release_date", "host", "machine", "end_borrowing", "authorize",
+                "known_addresses"));
         // No server reads all fields of a request from an instance that it has removed.
         if (answer.refused("instance-unknown")) return;
         if (!ignored.isEmpty()) Agent.warn("The server has ignored " + ignored + ". It may need an update.");
