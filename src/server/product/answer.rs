@@ -16,7 +16,7 @@ use net::Problem;
 use pki::sha256;
 
 /// A signed answer and its HTTP status.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Signed {
     pub status: u16,
     pub body: Vec<u8>,

@@ -17,6 +17,7 @@ mod files;
 mod first_request;
 mod handler;
 mod idle;
+mod in_flight;
 mod job_limit;
 mod keyring;
 mod leases;

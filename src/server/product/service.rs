@@ -7,6 +7,7 @@ use super::copies::{Asker, refusing, withhold};
 use super::crl::{RevocationLists, crl_url};
 use super::devices::respell_sender;
 use super::files::Upload;
+use super::in_flight::InFlight;
 use super::keyring::{AccountSigner, Keyring};
 use super::registration::MAX_REGISTRATIONS_AT_ONCE;
 use super::request::{self, Asked, Envelope, Numbered};
@@ -45,6 +46,7 @@ pub(super) struct Service {
     /// Apart from `limiter`, so that polling does not keep the products of a host from registering.
     pub(super) pool_queries: Limiter,
     pub(super) registrations: Semaphore,
+    pub(super) in_flight: InFlight,
     pub(super) leases: Arc<Leases>,
     pub(super) lists: RevocationLists,
     /// The request is a file from an administrator.
@@ -74,6 +76,7 @@ impl Service {
             limiter: Limiter::default(),
             pool_queries: Limiter::default(),
             registrations,
+            in_flight: InFlight::default(),
             lists: RevocationLists::default(),
             upload: None,
             endpoint: None,
@@ -102,7 +105,7 @@ impl Service {
         }
         let envelope = Envelope::read(jws, header).map_err(|p| self.charge(source, p))?;
         match envelope.header.kid.as_deref() {
-            None => self.unnumbered(&envelope, source, arrival).await,
+            None => self.in_flight.once(body, Box::pin(self.unnumbered(&envelope, source, arrival))).await,
             Some(kid) => {
                 let id = kid.parse().map(InstanceId).map_err(|_| {
                     let detail = "the header's kid must be the instance id from the registration answer";
