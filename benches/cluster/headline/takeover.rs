@@ -36,12 +36,14 @@ struct Trial {
     /// The first argument of product.py.
     product: &'static str,
     is_active_lost: bool,
+    /// It runs in one of this many rounds. Only the worst case of a new `Checkout` needs many.
+    period: usize,
 }
 
 const TRIALS: [Trial; 3] = [
-    Trial { heading: "active node lost: `Agent`", product: "agent", is_active_lost: true },
-    Trial { heading: "active node lost: `Checkout`", product: "checkout", is_active_lost: true },
-    Trial { heading: "standby lost: `Checkout`", product: "checkout", is_active_lost: false },
+    Trial { heading: "active node lost: `Agent`", product: "agent", is_active_lost: true, period: 7 },
+    Trial { heading: "active node lost: `Checkout`", product: "checkout", is_active_lost: true, period: 1 },
+    Trial { heading: "standby lost: `Checkout`", product: "checkout", is_active_lost: false, period: 7 },
 ];
 
 pub fn measure(run: &Run) -> Result<String> {
@@ -58,20 +60,23 @@ pub fn measure(run: &Run) -> Result<String> {
         let mut cluster = deploy(run, program, site)?;
         let mut gaps = TRIALS.map(|_| Runs::default());
         // The trials take turns, because an active node waits longer for a standby that it keeps losing.
-        for _ in 0..rounds {
-            for (trial, gaps) in TRIALS.iter().zip(&mut gaps) {
+        for round in 0..rounds {
+            for (trial, gaps) in TRIALS.iter().zip(&mut gaps).filter(|(trial, _)| round % trial.period == 0) {
                 gaps.0.push(longest_gap_ms(&mut cluster, sdk, trial)?);
             }
         }
         let cells = gaps.iter().map(|gaps| gaps.summary("ms"));
-        rows.push(std::iter::once(format!("{}{label}", site.name)).chain(cells).collect());
+        let row = Vec::from_iter(std::iter::once(format!("{}{label}", site.name)).chain(cells));
+        eprintln!("{}", row.join(" | "));
+        rows.push(row);
     }
+    let rounds = TRIALS.map(|trial| rounds.div_ceil(trial.period).to_string()).join(", ");
     let headings = [&["topology"][..], &TRIALS.map(|trial| trial.heading)].concat();
     Ok(format!(
         "### Takeover\n\n\
          This is the longest time without a license when a host loses power, with the Python SDK's default settings. \
          The `Agent` is registered and keeps its connection. Each `Checkout` starts anew, as a product does when a \
-         user opens it. Rounds: {rounds}.\n\n{}",
+         user opens it. Rounds of each column: {rounds}.\n\n{}",
         table(&headings, rows)
     ))
 }
