@@ -90,8 +90,11 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
         if let Some(advice) = advice {
             context.say(&advice);
         }
-        let certificates = context.call(ShowCertificatesRequest::default(), CertificatesClient::show).await?;
-        crate::cli::cert::warn_if_uncovered(&certificates.browsers.unwrap_or_default());
+        // The deployment has succeeded, whatever happens to this call.
+        match context.call(ShowCertificatesRequest::default(), CertificatesClient::show).await {
+            Ok(certificates) => crate::cli::cert::warn_if_uncovered(&certificates.browsers.unwrap_or_default()),
+            Err(_) => errln!("WARNING: the certificate for browsers could not be checked. Run `licraft cert show`."),
+        }
     }
     Ok(ExitCode::SUCCESS)
 }
