@@ -113,13 +113,13 @@ pub async fn run(options: &Options) -> Result<()> {
     let token = setup::license(world, options.queue).await?;
     let mut first_products = None;
     if world.access == Access::Direct {
-        first_products = Some(Products::start(world, &token).await?);
+        first_products = Some((Products::start(world, &token).await?, crate::products::sleeper(world, &token).await?));
         copy_directory(&world.nodes[0].data_directory(), Path::new(disasters::FIRST_IMAGE))?;
     }
     setup::deploy(world).await?;
     Operator::new(world).restore_cluster().await?;
     let products = match first_products {
-        Some(products) => products.until_all_informed().await.map(|()| products)?,
+        Some((products, sleeper)) => products.until_all_informed(&sleeper).await.map(|()| products)?,
         None => Products::start(world, &token).await?,
     };
     world.data_nodes().for_each(|node| spawn(history::administer(world, node)));

@@ -5,8 +5,9 @@ use crate::setup::VENDOR_ROOT;
 use crate::world::{SECOND, World, note, or_fail, spawn};
 use agent::{Action, AgentError, Call, Core, Event, Failure, LicenseCount, Now, Request, Setup};
 use anyhow::{Result, ensure};
-use proto::admin::ListLicensesRequest;
+use proto::admin::instances_client::InstancesClient;
 use proto::admin::licenses_client::LicensesClient;
+use proto::admin::{ListLicensesRequest, ListStrandedRequest};
 use std::cell::{Cell, RefCell};
 use std::time::{Duration, Instant, UNIX_EPOCH};
 use tokio::time::{sleep, timeout};
@@ -60,11 +61,33 @@ impl Products {
         Ok(products)
     }
 
-    /// The manual has the operator wait for this after the deployment, because nothing else can tell a product.
-    pub async fn until_all_informed(&self) -> Result<()> {
+    /// The manual has the operator wait for this after the deployment, because nothing else can tell a product. Until
+    /// then, whoever would lose the server in a failover must be counted. `sleeper` has made no contact since.
+    pub async fn until_all_informed(&self, sleeper: &RefCell<Core>) -> Result<()> {
         let nodes = self.world.data_nodes().count();
-        let are_informed = async || Ok(self.all.iter().all(|product| product.core.borrow().urls().len() >= nodes));
-        self.world.eventually("each product knows all data nodes", 4 * SEAT_LEASE, are_informed).await
+        let is_informed = |core: &RefCell<Core>| core.borrow().urls().len() >= nodes;
+        let counted = self.stranded().await?;
+        // A response may be on its way, and a seat's next renewal teaches its holder.
+        sleep(SECOND).await;
+        let without_seat = self.all.iter().filter(|product| product.license == COUNTED).map(|product| &product.core);
+        ensure!(!is_informed(sleeper), "the sleeping product knows all data nodes");
+        for core in without_seat.chain([sleeper]).filter(|core| !is_informed(core)) {
+            let instance = core.borrow().status(now()).instance.unwrap_or_default();
+            ensure!(counted.contains(&instance), "instance {instance} knows one node, but only {counted:?} count");
+        }
+        drive(self.world, sleeper, Call::Request(Vec::new()), None).await?;
+        let are_informed = async || {
+            let all_know = is_informed(sleeper) && self.all.iter().all(|product| is_informed(&product.core));
+            Ok(all_know && self.stranded().await?.is_empty())
+        };
+        self.world.eventually("each product knows all data nodes, and none counts", 4 * SEAT_LEASE, are_informed).await
+    }
+
+    /// The instance IDs in the list of stranded products.
+    async fn stranded(&self) -> Result<Vec<String>> {
+        let mut client = InstancesClient::new(self.world.need_active().await?.admin.clone());
+        let list = client.list_stranded(ListStrandedRequest::default()).await?.into_inner();
+        Ok(list.products.iter().map(|product| product.id.to_string()).collect())
     }
 
     pub async fn until_all_granted(&self) -> Result<()> {
@@ -197,6 +220,13 @@ impl Product {
     fn in_use(&self) -> u64 {
         self.core.borrow().status(now()).count(self.license.tag).min(self.wanted.get())
     }
+}
+
+/// A registered product that makes no contact by itself.
+pub async fn sleeper(world: &World, token: &str) -> Result<RefCell<Core>> {
+    let core = RefCell::new(open(world, &["sn=sleeper"])?);
+    drive(world, &core, Call::Register { token: token.to_owned(), new_key: false }, None).await?;
+    Ok(core)
 }
 
 /// A new product with a seat from this node.

@@ -3,10 +3,25 @@
 use super::{FIRST, STRANDED, Site};
 use serde_json::Value;
 use std::collections::BTreeSet;
+use std::fs::File;
+use std::path::PathBuf;
 use std::process::Command;
 use testkit::cluster::{CLIENT, FQDN, PRIMARY, SECONDARY, WITNESS, text, until};
 use testkit::lab::PUBLIC;
 use testkit::program;
+
+const MAIL_SERVER: &str = "
+import socketserver
+class Handler(socketserver.StreamRequestHandler):
+    def handle(self):
+        self.wfile.write(b'220 mail\\r\\n')
+        for line in self.rfile:
+            if line == b'DATA\\r\\n':
+                self.wfile.write(b'354 go on\\r\\n')
+                print(b''.join(iter(self.rfile.readline, b'.\\r\\n')))
+            self.wfile.write(b'250 ok\\r\\n')
+socketserver.ThreadingTCPServer(('', 25), Handler).serve_forever()
+";
 
 impl Site {
     fn agent(&self, connection: &str, args: &str) -> Command {
@@ -26,13 +41,27 @@ impl Site {
         command.args(["--timeout", "3", "--dir"]).arg(self.cluster.folder(name)).output().unwrap().status.success()
     }
 
-    fn register(&self, name: &str) {
+    pub(super) fn register(&self, name: &str) {
         assert!(self.reaches(name, &format!("register --sn {name} --host-name {name}")));
     }
 
     fn current_string_for_jobs(&self) -> String {
         let tokens = self.cluster.json(PRIMARY, &["token", "list", "--reveal"]);
         text(tokens.as_array().unwrap().iter().find(|token| token["description"] == "jobs").unwrap(), "connection")
+    }
+
+    /// Returns the file with the messages that have arrived.
+    fn add_mail_channel(&mut self) -> PathBuf {
+        let file = self.cluster.folder("notifications.log");
+        let client = self.cluster.host(CLIENT);
+        let mut server = client.command("python3");
+        self.cluster.spawn("mail", server.args(["-uc", MAIL_SERVER]).stdout(File::create(&file).unwrap()));
+        let set = format!(
+            "notification set ops smtp+plain://{}:25 --from a@example.com --to b@example.com",
+            client.address()
+        );
+        self.cluster.run(PRIMARY, &Vec::from_iter(set.split(' ')));
+        file
     }
 
     /// Waits until exactly these are listed: jobs by their user, and other products by their name.
@@ -81,8 +110,11 @@ fn jobs_laptops_and_products_with_a_name_are_counted_before_they_lose_the_server
     let renewed = rows.iter().find(|row| row["host"] == "renewed").unwrap()["id"].to_string();
     site.cluster.refused(PRIMARY, &["instance", "dismiss", renewed.trim_matches('"')]);
 
+    let notifications = site.add_mail_channel();
     site.cluster.kill(PRIMARY);
     site.lists(SECONDARY, &["ann", "desktop", "laptop"]);
+    let link = format!("https://{PUBLIC}10:8443/alerts");
+    until("a link to the node that is up", || std::fs::read_to_string(&notifications).unwrap().contains(&link));
     assert!(site.job_runs(&current, "bob") && site.reaches("renewed", "request --license SEAT=1"));
     assert!(!site.reaches("desktop", "request --license SEAT=1") && !site.reaches("laptop", "renew"));
 
