@@ -1,6 +1,6 @@
 """Takes a license in a tight loop, and prints the longest time without a grant in milliseconds.
 
-Usage: product.py agent|checkout SECONDS
+Usage: product.py agent|checkout SECONDS VENDOR_ROOT_FILE
 """
 
 import contextlib
@@ -8,15 +8,17 @@ import sys
 import tempfile
 import time
 from collections.abc import Generator, Iterator
+from pathlib import Path
 
 import licraft
 
 LICENSES = {"BASE": 1}
+ROOT = Path(sys.argv[3]).read_text()
 
 
 def requests(directory: str) -> Generator[None, None, None]:
     """Yields at each grant to one registered agent."""
-    with licraft.Agent(directory, root="any", pid="P", software_version="1") as agent:
+    with licraft.Agent(directory, root=ROOT, pid="P", software_version="1") as agent:
         agent.register()
         while True:
             agent.request(LICENSES)
@@ -26,7 +28,7 @@ def requests(directory: str) -> Generator[None, None, None]:
 def checkouts(directory: str) -> Generator[None, None, None]:
     """Yields at each grant to a new checkout. The time to release the previous one counts too."""
     while True:
-        with licraft.Checkout(LICENSES, directory, root="any", pid="P", software_version="1", server_wait=10):
+        with licraft.Checkout(LICENSES, directory, root=ROOT, pid="P", software_version="1", server_wait=10):
             yield
 
 

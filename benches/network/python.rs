@@ -26,6 +26,7 @@ fn one_trial(cluster: &Cluster, python: &str) -> f64 {
     let mut command = cluster.host(CLIENT).command(python);
     command
         .args(["-c", PRODUCT, "agent", PRODUCT_SECONDS])
+        .arg(cluster.folder(testkit::cluster::CENTRAL).join("vendor-root.pem"))
         .env("LICRAFT_CONNECTION", text(&token, "connection"))
         .stdout(Stdio::piped());
     let mut product = command.spawn().unwrap();

@@ -7,7 +7,7 @@ use anyhow::{Context, Result, ensure};
 use std::io::{BufRead, BufReader};
 use std::path::Path;
 use std::process::Stdio;
-use testkit::cluster::{CLIENT, Cluster, PRIMARY, SECONDARY, VIP, WITNESS, path, text};
+use testkit::cluster::{CENTRAL, CLIENT, Cluster, PRIMARY, SECONDARY, VIP, WITNESS, path, text};
 use testkit::lab::{Net, succeeded};
 
 const PRODUCT: &str = include_str!("../../network/product.py");
@@ -117,7 +117,10 @@ fn longest_gap_ms(cluster: &mut Cluster, sdk: &Path, trial: &Trial) -> Result<f6
         }
     };
     let mut command = cluster.host(CLIENT).command("python3");
-    command.args(["-c", PRODUCT, trial.product, PRODUCT_SECONDS]).stdout(Stdio::piped());
+    command
+        .args(["-c", PRODUCT, trial.product, PRODUCT_SECONDS])
+        .arg(cluster.folder(CENTRAL).join("vendor-root.pem"))
+        .stdout(Stdio::piped());
     let mut product = command.env("PYTHONPATH", sdk).env("LICRAFT_CONNECTION", text(&token, "connection")).spawn()?;
     let mut lines = BufReader::new(product.stdout.take().context("the product has no output")?).lines();
     lines.next().context("the product did not get its first license")??;
