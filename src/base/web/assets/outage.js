@@ -15,6 +15,8 @@ const isWaiting = document.querySelector("[data-waiting]") !== null;
 /** Leaving must not lose what the user has typed, or what a form has returned. */
 let mayLeave = document.querySelector("[data-still], [data-from]") === null;
 let isLeaving = false;
+/** Back has led to a node that no longer serves. Following adds to the history, so Back would never get past it. */
+let isRevisited = false;
 /** @type {Pulse} */
 let pulse = { nodes: [], ticket: null };
 /**
@@ -57,7 +59,8 @@ const note = (kind, failedSince) => {
  */
 const follow = (origin, ticket) => {
   const form = Object.assign(document.createElement("form"), { method: "post", action: `${origin}/follow` });
-  for (const [name, value] of Object.entries({ ticket, next: location.pathname + location.search })) {
+  const next = document.querySelector("[data-next]")?.getAttribute("data-next") ?? location.pathname + location.search;
+  for (const [name, value] of Object.entries({ ticket, next })) {
     form.append(Object.assign(document.createElement("input"), { type: "hidden", name, value }));
   }
   isLeaving = true;
@@ -78,14 +81,17 @@ const check = async () => {
     const response = await get("/pulse");
     pulse = await response.json();
     note("pulse", response.ok || isWaiting ? null : began);
-    if (response.ok) return;
+    if (response.ok) {
+      isRevisited = false;
+      return;
+    }
     active = pulse.nodes.find((node) => node.isActive);
   } catch {
     note("pulse", began);
   }
   if (!pulse.ticket) return;
   active ??= await Promise.any(pulse.nodes.map(serving)).catch(() => undefined);
-  if (active && mayLeave && !isLeaving) follow(active.url, pulse.ticket);
+  if (active && mayLeave && !isLeaving && !isRevisited) follow(active.url, pulse.ticket);
 };
 
 const watch = async () => {
@@ -96,7 +102,11 @@ const watch = async () => {
 // `live.js` reports its own requests.
 addEventListener("live-failure", () => note("live", Date.now()));
 addEventListener("live-success", () => note("live", null));
-addEventListener("pageshow", () => (isLeaving = false));
+addEventListener("pageshow", ({ persisted }) => {
+  isLeaving = false;
+  const [entry] = performance.getEntriesByType("navigation");
+  isRevisited = persisted || (entry instanceof PerformanceNavigationTiming && entry.type === "back_forward");
+});
 addEventListener("input", ({ target }) => {
   mayLeave &&= !(target instanceof Element && target.closest("form[method=post]"));
 });

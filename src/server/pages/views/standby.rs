@@ -21,6 +21,7 @@ struct StandbyPage {
     assets: Assets,
     title: String,
     has_refused_form: bool,
+    has_refused_sign_out: bool,
     active: Option<String>,
     vip_url: Option<String>,
     headline: Headline,
@@ -47,6 +48,7 @@ pub async fn show(app: &App, request: &Parts, is_navigation: bool) -> Response {
     let template = StandbyPage {
         assets: Assets,
         has_refused_form: !request.method.is_safe(),
+        has_refused_sign_out: !request.method.is_safe() && request.uri.path().starts_with("/sign-out"),
         title: title(&status, active.as_deref()),
         vip_url: active.as_ref().and(shared_url.or(own_url)),
         active,

@@ -77,6 +77,9 @@ fn an_open_page_follows_the_active_node_and_never_repeats_a_form() {
     site.cluster.run(PRIMARY, &["ha", "switchover"]);
     until_signed_in_at(&browser, SECOND, "/high-availability");
     browser.until_says("Active Server Active secondary-node");
+    browser.run("history.back()");
+    let pulses = "performance.getEntriesByName(location.origin + '/pulse').length";
+    browser.until("a page that stays", &format!("return location.hostname === '{FIRST}' && {pulses} > 2"));
     browser.open(&url(FIRST, "/stranded"));
     until_signed_in_at(&browser, SECOND, "/stranded");
     browser.until_says("desktop");
@@ -104,4 +107,16 @@ fn an_open_page_follows_the_active_node_and_never_repeats_a_form() {
     browser.picture(&pictures().join("no-service.png"));
     site.cluster.freeze(PRIMARY, false);
     until_signed_in_at(&browser, FIRST, "/high-availability");
+
+    println!("A sign-out meets a standby.");
+    site.cluster.start(SECONDARY);
+    site.normal(&[PRIMARY, SECONDARY, WITNESS]);
+    browser.open(&url(FIRST, "/users/ann/delete"));
+    browser.run("document.querySelector('main form').dispatchEvent(new Event('input', { bubbles: true }))");
+    until("a switchover", || site.cluster.ends(PRIMARY, &["ha", "switchover"]).0 == Some(0));
+    browser.press("Sign out");
+    browser.until_says("You are still signed in");
+    until("the ticket", || browser.run(&format!("return {pulses}")) != 0);
+    browser.click("#live a.button");
+    until_signed_in_at(&browser, SECOND, "/");
 }
