@@ -80,6 +80,7 @@ impl Running {
         self.spawn(|m| async move { depose::watch(&m.replica).await });
         self.spawn(|m| async move { moved::follow(&m.replica).await });
         self.spawn(|m| async move { m.redirects.keep(&m.replica).await });
+        self.spawn(|m| async move { upgrade::purge::keep_log_current(&m).await });
         self.spawn(|m| async move { timing::follow(&m.config.data_dir, &m.replica).await });
         self.spawn_with(process.host.clone(), |m, host| async move {
             upgrade_period::keep(&m.config.data_dir, &m.replica, &host).await;

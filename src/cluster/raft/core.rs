@@ -98,6 +98,8 @@ pub(super) trait Core: Send + Sync + 'static {
     async fn elect(&self, pre_vote: bool) -> Result<(), String>;
     async fn transfer_to(&self, node_id: u64) -> Result<(), String>;
     async fn take_snapshot(&self) -> Result<(), String>;
+    /// Removes the entries up to `index` soon, as far as a snapshot has them.
+    async fn purge_log(&self, index: u64) -> Result<(), String>;
     /// The newest snapshot.
     async fn current_snapshot(&self) -> Result<Option<(SnapshotMeta, SnapshotReader)>, PeerError>;
     /// Whether the node starts an election when it has no contact with a leader.
@@ -226,6 +228,10 @@ impl<M: RaftStateMachine<TypeConfig>> Core for Engine<M> {
 
     async fn take_snapshot(&self) -> Result<(), String> {
         self.raft.trigger().snapshot().await.map_err(|e| e.to_string())
+    }
+
+    async fn purge_log(&self, index: u64) -> Result<(), String> {
+        self.raft.trigger().purge_log(index).await.map_err(|e| e.to_string())
     }
 
     async fn current_snapshot(&self) -> Result<Option<(SnapshotMeta, SnapshotReader)>, PeerError> {

@@ -235,6 +235,26 @@ impl Replica {
         self.core.take_snapshot().await.map_err(ReplicaError::Start)
     }
 
+    /// Replaces the entries up to `index`, which must be applied, with a snapshot. Returns when the log lacks them.
+    pub async fn purge_log(&self, index: u64) -> Result<(), ReplicaError> {
+        const LOOK: std::time::Duration = std::time::Duration::from_millis(500);
+        let reaches = |id: Option<store::LogId>| id.is_some_and(|id| id.index >= index);
+        loop {
+            let (purged, snapshot) = {
+                let metrics = self.core.metrics();
+                let metrics = metrics.borrow();
+                (metrics.purged, metrics.snapshot)
+            };
+            if reaches(purged) {
+                return Ok(());
+            }
+            // A snapshot that is already under way may be too old, so this asks until one is new enough.
+            let asked = if reaches(snapshot) { self.core.purge_log(index) } else { self.core.take_snapshot() };
+            asked.await.map_err(ReplicaError::Start)?;
+            tokio::time::sleep(LOOK).await;
+        }
+    }
+
     /// The present reports of the other nodes.
     #[must_use]
     pub fn peer_reports(&self) -> Vec<super::peer::NodeReport> {

@@ -37,7 +37,10 @@ impl DataDir {
         let dir = Self { root: root.to_owned(), _lock: lock };
         match read_format(root)? {
             Some(_) => {}
-            None => replace_file(&root.join(FORMAT_FILE), format!("licraft data, format {DIR_FORMAT}\n").as_bytes())?,
+            None => {
+                super::Store::set_base_version(root, license::DATA_VERSION)?;
+                replace_file(&root.join(FORMAT_FILE), format!("licraft data, format {DIR_FORMAT}\n").as_bytes())?;
+            }
         }
         for part in [dir.log(), dir.snapshots(), dir.image()] {
             create_dir(&part)?;

@@ -1,6 +1,7 @@
 //! Durable data: the Raft log, the sled image of the state, snapshot files, and the codec.
 
 mod alone;
+mod base;
 mod begin;
 pub mod codec;
 mod dir;
@@ -20,6 +21,7 @@ mod types;
 
 #[cfg(any(test, feature = "testing"))]
 pub use alone::store_of_voters;
+pub use base::{OLDEST_DATA_VERSION, OlderState};
 pub use codec::{Batch, CodecError, Epoch};
 pub use error::StoreError;
 pub use health::StoreHealth;

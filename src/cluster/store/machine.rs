@@ -125,6 +125,18 @@ impl Machine {
         Ok(Outcomes(outcomes))
     }
 
+    /// The state after these further entries. Nothing is published or stored, so Raft cannot use the machine afterwards.
+    pub(super) fn preview(&mut self, entries: Vec<Entry>) -> io::Result<State> {
+        for entry in entries {
+            let id = entry.log_id;
+            if self.lacks_key(&entry) {
+                return Err(io::Error::other(format!("entry {id}: {}", CodecError::UnknownKey)));
+            }
+            self.entry(entry).map_err(|error| io::Error::other(format!("entry {id}: {error}")))?;
+        }
+        Ok(self.state.clone())
+    }
+
     /// The content of an entry. If no data node has made it for this position, it comes from a malicious witness. It
     /// counts as empty on all data nodes. If a node stopped here, it would stop here again at every start.
     fn batch(&mut self, envelope: &Envelope, leader: LeaderId) -> Result<Option<Batch>, CodecError> {

@@ -328,6 +328,14 @@ impl StoreHandle {
         }
     }
 
+    /// Makes sure that the entries which Raft has purged do not return after a restart.
+    pub async fn keep_purged(&self) -> io::Result<()> {
+        // This comes first, because the image need not have the entries of a later purge.
+        let Some(purged) = self.log.purged() else { return Ok(()) };
+        self.flush_image().await?;
+        self.log.record_purge(purged).await
+    }
+
     /// Waits for the image thread. After a failure, it waits only for a limited time, because sled may never return.
     fn end_image(&self, image: JoinHandle<()>) {
         let mut patience = FAILED_IMAGE;

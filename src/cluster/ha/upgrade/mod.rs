@@ -1,7 +1,10 @@
 //! The change of a cluster to another program. Nodes restart one by one, and the data keeps its version, so they can go
 //! back. The upgrade is finished when that version rises: by a command, or after a period.
 
+pub mod purge;
 pub mod restart;
+
+pub use store::OLDEST_DATA_VERSION;
 
 use crate::commands::commit;
 use crate::member::LocalMember;

@@ -168,6 +168,12 @@ impl LogStore {
         self.send(Op::Covered(index));
     }
 
+    /// Makes the purge up to `id` durable, even if it frees no segment. The image must have those entries.
+    pub(super) async fn record_purge(&self, id: LogId) -> io::Result<()> {
+        self.send(Op::Purge { id, at_once: true });
+        self.sync().await
+    }
+
     /// Ends the I/O thread after all earlier work.
     pub(super) fn stop(&self) {
         self.send(Op::Stop);
@@ -287,7 +293,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         index.purge(log_id);
         drop(index);
         tracing::debug!(up_to = %log_id, "purging the log");
-        self.send(Op::Purge { id: log_id, hole });
+        self.send(Op::Purge { id: log_id, at_once: hole });
         Ok(())
     }
 }

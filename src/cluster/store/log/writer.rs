@@ -34,11 +34,11 @@ pub(super) enum Op {
         done: oneshot::Sender<io::Result<()>>,
     },
     Truncate(Option<LogId>),
-    /// Removes entries up to `id`. If `id` comes after the last entry, this makes a gap and is recorded at once.
-    /// Otherwise it is recorded only when the image includes these entries.
+    /// Removes entries up to `id`. It is recorded only when the image includes these entries and a segment becomes free,
+    /// or `at_once`. That is needed if `id` comes after the last entry, which makes a gap.
     Purge {
         id: LogId,
-        hole: bool,
+        at_once: bool,
     },
     /// The image is durable up to this index.
     Covered(u64),
@@ -185,9 +185,11 @@ impl Writer {
                     Ok(())
                 }
                 Op::Truncate(id) => self.put(&Record::Truncate(id)).map(drop),
-                Op::Purge { id, hole } => {
+                // A snapshot from another node may have overtaken it.
+                Op::Purge { id, .. } if self.head.purged.is_some_and(|known| known.index > id.index) => Ok(()),
+                Op::Purge { id, at_once } => {
                     self.pending_purge = Some(id);
-                    self.purge(hole).map(|now| *purged |= now)
+                    self.purge(at_once).map(|now| *purged |= now)
                 }
                 Op::Covered(index) => {
                     self.covered = Some(index);
@@ -221,11 +223,11 @@ impl Writer {
     }
 
     /// Records the pending purge if this is allowed and frees a segment. Returns whether it did.
-    fn purge(&mut self, hole: bool) -> io::Result<bool> {
+    fn purge(&mut self, at_once: bool) -> io::Result<bool> {
         let Some(id) = self.pending_purge else { return Ok(false) };
         let covered = self.covered.is_some_and(|covered| covered >= id.index);
         let frees = self.older.front().is_some_and(|(_, last)| last.is_none_or(|last| last <= id.index));
-        let may = hole || (covered && frees);
+        let may = at_once || (covered && frees);
         if !may {
             return Ok(false);
         }
