@@ -10,7 +10,7 @@ use ha::identity::set_aside;
 use ha::identity::{self, NodeFile, STOPPED};
 use ha::joining::founder;
 use ha::membership::leave::step_aside;
-use ha::recovery::legacy_folder;
+use ha::recovery::conversion;
 use license::RESTORED_IDS;
 use net::AdminError;
 use raft::Leaving;
@@ -48,9 +48,7 @@ pub async fn resume(node: &Node) -> anyhow::Result<()> {
     }
     let file = NodeFile::load(data_dir)?;
     node.process.config.store(Arc::new(node.config().set_up(&file.name, file.role())?));
-    if legacy::folder::is_older(data_dir)
-        && let Some(waiting) = legacy_folder::at_start(&node.config(), node.now()).await?
-    {
+    if let Some(waiting) = conversion::at_start(&node.config(), node.now()).await? {
         node.process.ledger.off(&waiting.in_words());
         *node.older.lock() = Some(waiting);
         return Ok(());

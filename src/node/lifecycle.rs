@@ -7,7 +7,7 @@ use config::Config;
 use ha::identity::{self, read_whole};
 use ha::member::LocalMember;
 use ha::membership::leave::prepare_exit;
-use ha::recovery::legacy_folder::Waiting;
+use ha::recovery::conversion::Waiting;
 use ha::status::Mode;
 use ledger::Ledger;
 use license::{Millis, State};

@@ -6,7 +6,7 @@ use calls::Progress;
 use ha::commands::internal;
 use ha::epoch::{Change, How};
 use ha::member::audit::note_operation;
-use ha::recovery::legacy_folder;
+use ha::recovery::conversion;
 use ha::recovery::promote::{self, Resolution};
 use ha::recovery::twins;
 use net::AdminError;
@@ -24,7 +24,7 @@ pub async fn promote(
 ) -> Result<PromotionStakes, AdminError> {
     let _changing = node.changing.lock().await;
     if let Some(waiting) = node.waiting() {
-        let stakes = legacy_folder::promote(&node.config(), node.now(), &waiting, request, progress).await?;
+        let stakes = conversion::promote(&node.config(), node.now(), &waiting, request, progress).await?;
         if !request.only_look {
             resume(node).await.map_err(internal)?;
             node.need_member()?.until_active().await?;

@@ -243,7 +243,7 @@ impl Backup {
             Found::Present(head) => head,
             Found::Older(head) => {
                 let legacy::Server { state, sealer, ca } = head.server(input)?;
-                let backup = Self { manifest: Manifest::of_older(&head)?, sealer, ca: Arc::new(ca), state };
+                let backup = Self { manifest: Manifest::of_older(&head)?, sealer, ca, state };
                 return backup.check().map(|()| backup);
             }
         };

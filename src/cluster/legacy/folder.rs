@@ -12,32 +12,42 @@ use std::io::BufReader;
 use std::path::Path;
 use zeroize::Zeroizing;
 
-/// All that a node of that program kept in its folder, except the data that it had set aside.
-pub const FILES: [&str; 18] = [
+/// The files that a conversion replaces, or that describe the former cluster. The others stay valid.
+pub const FILES: [&str; 24] = [
     "addresses.json",
     "cluster-ca.key",
     "cluster-ca.pem",
     "conflict.json",
     "epoch.json",
+    "failed-takeover.json",
     "halted",
     "incarnation.raise",
+    "joined-with",
+    "last-service",
     "node.json",
     "node.key",
     "node.pem",
     "raft",
+    "redirects.json",
     "rejoining",
     "retired",
     "retired.key",
     "retired.pem",
     "sealing.key",
+    "splits.json",
     "stopped",
     "store.made",
+    "upgraded",
 ];
 
-/// Whether that program has written the folder. It kept the key of a node in a file of its own, and a retired node kept
+const NO_KEYS: &str = "a witness has no keys for the data";
+const RETIRED: &str = "this node was retired";
+const INCOMPLETE: &str = "this node had not received all data yet";
+
+/// Whether licraft `37524fa` has written the folder. It kept the key of a node in a file of its own, and a retired node kept
 /// its certificate. Every later version has key and certificate in one file.
 #[must_use]
-pub fn is_older(dir: &Path) -> bool {
+pub fn is_unversioned(dir: &Path) -> bool {
     let has = |name: &str| dir.join(name).exists();
     let only_certificate = || {
         let pem = fs::read(dir.join("node.pem")).map(Zeroizing::new);
@@ -63,7 +73,7 @@ pub enum Found {
     Nothing(&'static str),
 }
 
-/// The data of a data node. The folder is locked while this exists.
+/// The data of a data node.
 pub struct Data {
     pub server: Server,
     pub node_id: u64,
@@ -71,10 +81,11 @@ pub struct Data {
     pub index: u64,
     /// Whether the next life must skip ids, because it is a copy that was put back.
     put_back: bool,
-    _lock: File,
+    /// Only for a folder of licraft `37524fa`, which stays locked while this exists.
+    unversioned_lock: Option<File>,
 }
 
-/// Reads the folder `dir`. `scratch` is a folder that this may create and delete.
+/// Reads the unversioned folder `dir`. `scratch` is a folder that this may create and delete.
 ///
 /// # Errors
 /// When it is damaged, in use, or cannot be read.
@@ -82,16 +93,8 @@ pub fn read(dir: &Path, scratch: &Path) -> Result<Found> {
     let file = |name: &str| fs::read(dir.join(name)).map(Zeroizing::new).map_err(at(&dir.join(name)));
     let wrong = |name: &str, why: &dyn std::fmt::Display| damaged(format!("{}: {why}", dir.join(name).display()));
     let node: NodeFile = serde_json::from_slice(&file("node.json")?).map_err(|error| wrong("node.json", &error))?;
-    let has = |name: &str| dir.join(name).exists();
-    for (applies, why) in [
-        (node.witness, "a witness has no keys for the data"),
-        (has("retired"), "this node was retired"),
-        (has("halted"), "this node had stopped, because its data differs from that of the others"),
-        (has("rejoining") || !has("store.made") && !has("raft"), "this node had not received all data yet"),
-    ] {
-        if applies {
-            return Ok(Found::Nothing(why));
-        }
+    if let Some(why) = obstacle(dir, node.witness) {
+        return Ok(Found::Nothing(why));
     }
     let store = dir.join("raft");
     let lock = File::open(store.join("LOCK")).map_err(at(&store.join("LOCK")))?;
@@ -111,14 +114,40 @@ pub fn read(dir: &Path, scratch: &Path) -> Result<Found> {
         batch.iter().try_for_each(|batch| replay.apply(*index, batch))?;
     }
     let server = Server::new(replay.records().collect(), sealer, ca)?;
-    match server.state.member(node.node_id) {
-        None => return Ok(Found::Nothing("this node had not received all data yet")),
-        Some(member) if member.is_retired() => return Ok(Found::Nothing("this node was retired")),
-        Some(_) => {}
-    }
     let index = tail.entries.keys().next_back().copied().or(applied).unwrap_or_default();
-    let put_back = has("incarnation.raise") || has("epoch.json");
-    Ok(Found::Data(Box::new(Data { server, node_id: node.node_id, index, put_back, _lock: lock })))
+    Ok(found(dir, server, node.node_id, index, Some(lock)))
+}
+
+/// What a folder with versioned data has, whose log ends at `index`. A witness has no `server`.
+#[must_use]
+pub fn versioned(dir: &Path, server: Option<Server>, node_id: u64, index: u64) -> Found {
+    match (obstacle(dir, server.is_none()), server) {
+        (None, Some(server)) => found(dir, server, node_id, index, None),
+        (why, _) => Found::Nothing(why.unwrap_or(NO_KEYS)),
+    }
+}
+
+/// Why no server can go on with this folder, whatever its store has.
+fn obstacle(dir: &Path, is_witness: bool) -> Option<&'static str> {
+    let has = |name: &str| dir.join(name).exists();
+    let reasons = [
+        (is_witness, NO_KEYS),
+        (has("retired"), RETIRED),
+        (has("halted"), "this node had stopped, because its data differs from that of the others"),
+        (has("rejoining") || !has("store.made") && !has("raft"), INCOMPLETE),
+    ];
+    reasons.into_iter().find_map(|(applies, why)| applies.then_some(why))
+}
+
+fn found(dir: &Path, server: Server, node_id: u64, index: u64, lock: Option<File>) -> Found {
+    match server.state.member(node_id) {
+        None => Found::Nothing(INCOMPLETE),
+        Some(member) if member.is_retired() => Found::Nothing(RETIRED),
+        Some(_) => {
+            let put_back = ["incarnation.raise", "epoch.json"].iter().any(|name| dir.join(name).exists());
+            Found::Data(Box::new(Data { server, node_id, index, put_back, unversioned_lock: lock }))
+        }
+    }
 }
 
 /// The image, or the newest snapshot if that has more. Without either, the log must have all entries.
@@ -161,28 +190,37 @@ impl Data {
         self.server.state.meta().last_batch.1 == self.node_id
     }
 
-    /// Makes `me` the only member, in a new life of the server. The virtual address stays, so that products go on.
+    /// Makes `me` the only member, with the newest data format version. The virtual address
+    /// stays, so that products go on.
     ///
     /// # Errors
     /// When the state refuses it.
     pub fn go_on_alone(&mut self, me: &Member) -> Result<()> {
         use AlertKind::{ClusterDegraded, DiskSpace, WitnessLost};
-        let may_lack_ids = self.put_back || !self.others().is_empty();
+        // Skipping IDs also frees the seats, so the node that has made the last change does without it.
+        let may_lack_ids = self.put_back || !self.others().is_empty() && !self.was_active();
         let (now, server) = (self.server.state.now(), &mut self.server);
         server.state = state_of(server.state.records().filter_map(|(_, record)| match record {
             Record::Member(old) if old.node_id == me.node_id => {
                 Some(Record::Member(Member { joined: old.joined, ..me.clone() }))
             }
-            Record::Member(other) => {
+            Record::Member(other) if !other.is_retired() => {
                 Some(Record::Member(Member { retired: Some(Retirement { at: now, by: "upgrade".into() }), ..other }))
             }
             Record::Alert(alert) if matches!(alert.key.kind, ClusterDegraded | WitnessLost | DiskSpace) => None,
             record => Some(record),
         }));
+        super::versioned::bring_up_to_date(&mut server.state)?;
         if may_lack_ids {
             server.apply(Command::SkipIds { ids: RESTORED_IDS })?;
         }
-        server.apply(Command::RaiseIncarnation)?;
+        // A new life drops the requests that are on their way to central. Those of `37524fa` are useless anyway.
+        if may_lack_ids || self.unversioned_lock.is_some() {
+            server.apply(Command::RaiseIncarnation)?;
+        }
+        if self.unversioned_lock.is_none() {
+            return Ok(());
+        }
         // An outstanding request is sent as soon as central answers.
         let accounts = server.state.accounts().filter(|account| account.next_keys.is_some());
         let accounts: Vec<AccountId> = accounts.map(|account| account.id).collect();

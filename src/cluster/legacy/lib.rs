@@ -1,9 +1,9 @@
-//! The way in for data of licraft `37524fa`, from before data had versions. This crate is frozen: it has its own copy
-//! of each format of that program, and only the entry points use it: the start of a node ([`folder`]), the reader of
-//! backups ([`backup`]), the start of central ([`central`]), and `audit verify --file` ([`audit`]).
+//! The door for data that is older than the last release's. Only the entry points use it: the start of a node
+//! ([`folder`]), backups ([`backup`], [`versioned`]), the start of central ([`central`]), and `audit verify --file`
+//! ([`audit`]). `docs/upgrade.md` describes the upgrade for operators.
 //!
-//! It writes records and commands as data version 1 has them. Every later program reads those, so a new field or
-//! command needs no change here. `docs/upgrade-older.md` describes the upgrade for operators.
+//! Most of it reads licraft `37524fa`, from before data had versions, with its own copy of each format of that program.
+//! That part writes records and commands as data version 1 has them, so a new field or command needs no change here.
 
 pub mod audit;
 pub mod backup;
@@ -16,6 +16,7 @@ mod records;
 mod replay;
 mod server;
 mod snapshot;
+pub mod versioned;
 
 pub use server::Server;
 
@@ -24,7 +25,7 @@ use serde::de::DeserializeOwned;
 use std::io;
 use std::path::Path;
 
-/// The program whose data this crate reads, for messages.
+/// The program from before data had versions, for messages.
 pub const VERSION: &str = "an older version of licraft (37524fa)";
 
 /// The most memory that the decoder takes for one value, as in that program.

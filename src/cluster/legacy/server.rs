@@ -1,14 +1,12 @@
 //! Adds to the old records what a server needs today.
 
 use super::replay::state_of;
-use super::{Error, Result, VERSION, damaged};
-use license::{
-    AccountKeys, Changes, Command, NewEvent, Outcome, Record, Request, ServerCertificate, Severity, Stamp, State,
-    UPKEEP, User,
-};
+use super::{Result, VERSION, damaged};
+use license::{AccountKeys, Command, NewEvent, Record, ServerCertificate, Severity, State, User};
 use pki::ca::Authority;
 use pki::jws::{Algorithm, SigningKey};
 use pki::seal::Sealer;
+use std::sync::Arc;
 use zeroize::Zeroizing;
 
 const KEY_BYTES: usize = 32;
@@ -19,7 +17,7 @@ pub struct Server {
     pub state: State,
     pub sealer: Sealer,
     /// The cluster CA stays, so browsers and admin identities go on.
-    pub ca: Authority,
+    pub ca: Arc<Authority>,
 }
 
 /// Reads the sealing keys of that program: the first key ever, then the present ones if it was replaced. Returns the
@@ -54,7 +52,7 @@ impl Server {
                 _ => {}
             }
         }
-        let mut server = Self { state: state_of(records), sealer, ca };
+        let mut server = Self { state: state_of(records), sealer, ca: Arc::new(ca) };
         if server.state.is_initialized() {
             server.check()?;
             server.complete()?;
@@ -86,13 +84,7 @@ impl Server {
         self.apply(Command::NoteEvent { event })
     }
 
-    /// No time passes here. The node takes the time when it starts, so that the outage costs no product its license.
     pub(crate) fn apply(&mut self, command: Command) -> Result<()> {
-        let (now, request) = (self.state.now(), Request { id: None, actor: UPKEEP.into(), command });
-        let stamp = Stamp { at: now, wall: now.plus(self.state.meta().clock_ahead) };
-        match self.state.apply(stamp, &request, &mut Changes::new()) {
-            Outcome::Refused(refusal) => Err(Error::Damaged(refusal.message)),
-            _ => Ok(()),
-        }
+        super::versioned::apply(&mut self.state, command)
     }
 }

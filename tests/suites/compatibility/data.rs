@@ -1,6 +1,6 @@
 //! Today's program opens what the program of each release has written, shows the same, and goes on with it.
 
-use super::{answers, story};
+use super::{answers, conversion, story};
 use backup::Backup;
 use license::{Record, State};
 use std::collections::BTreeMap;
@@ -139,13 +139,14 @@ fn the_folders_of_a_release_show_the_same_and_go_on() {
     for release in RELEASES {
         let mut site = open(release);
         release.holds(RECORDS, &records(&site));
-        story::start(&mut site);
+        conversion::start(&mut site, release, &NODES);
         for part in SHOWN_PARTS {
             let pin = format!("shown-{part}.txt");
             if release.has(&pin) {
-                release.holds(&pin, &shown(&mut site, part));
+                conversion::holds(release, &pin, &shown(&mut site, part));
             }
         }
+        conversion::pair_again(&mut site, release, &NODES);
         story::sign_in(&site);
         // Central answers a request that it has answered before with the same bytes.
         site.play("central respond answered.request again.response");
@@ -179,7 +180,7 @@ fn the_backup_of_a_release_restores_and_goes_on() {
             testkit::pins::write(&folder.join(SHOWN), &(&after & &release.facts("shown-node.txt")));
         });
         let mut site = restored(testkit::program().as_ref(), &archive);
-        release.holds(SHOWN, &shown(&mut site, "node"));
+        conversion::holds(release, SHOWN, &shown(&mut site, "node"));
         site.play(&story::part("after a restore"));
         story::sign_in(&site);
     }
@@ -192,7 +193,7 @@ fn the_backup_of_central_restores_and_goes_on() {
         let mut site = open(release);
         std::fs::remove_dir_all(site.path("central")).unwrap();
         site.play("central restore central.backup --passphrase-file password.txt");
-        story::start(&mut site);
+        conversion::start(&mut site, release, &NODES);
         release.holds(SHOWN, &shown(&mut site, "sales"));
         story::sign_in(&site);
         go_on(&mut site);

@@ -1,12 +1,12 @@
-//! Today's program keeps the data of release 0.1 in its version until the upgrade is finished.
+//! Today's program keeps the data of the last release in its version until the upgrade is finished.
 
 use super::story;
-use testkit::pins::{NODES, RELEASES, Site};
+use testkit::pins::{NODES, Release, Site};
 use testkit::wait::until;
 
 /// A running site, and when its upgrade finishes.
 fn upgraded() -> (Site, String) {
-    let mut site = Site::unpack(testkit::program().as_ref(), &story::pinned(&RELEASES[0]));
+    let mut site = Site::unpack(testkit::program().as_ref(), &story::pinned(Release::last()));
     story::start(&mut site);
     site.play("settings set upgrade-days 2");
     let mut finishes = None;
@@ -21,8 +21,13 @@ fn upgraded() -> (Site, String) {
 fn assert_copy_from_before(site: &Site) {
     let files = NODES.map(|node| site.path(node).join("backups/before-upgrade.backup"));
     let copy = files.iter().find_map(|file| std::fs::File::open(file).ok()).expect("a copy from before the upgrade");
-    assert_eq!(backup::Backup::read("", copy).unwrap().state.data_version(), 2);
+    assert_eq!(backup::Backup::read("", copy).unwrap().state.data_version(), store::OLDEST_DATA_VERSION);
     assert!(!site.path("witness/backups").exists());
+}
+
+fn until_purged(site: &Site, version: u64) {
+    let is_purged = |node: &&str| store::Store::base_version(&site.path(node).join("raft")).unwrap() == Some(version);
+    until("logs that begin at this version", || NODES.iter().all(is_purged));
 }
 
 #[track_caller]
@@ -32,19 +37,9 @@ fn refused(site: &mut Site, line: &str, why: &str) {
 }
 
 #[test]
-fn what_needs_the_new_data_waits_for_the_operator_and_says_so() {
+fn the_operator_finishes_an_upgrade_and_no_log_keeps_its_old_entries() {
     let (mut site, _) = upgraded();
-    site.play(&story::part("go on"));
-    site.play("central entitle --smart-account Example --virtual-account Headquarters --license LATE --name Late --quantity 1 --grace 5");
-    site.play("central init --dir other-central --name Other");
-    let new = [
-        "settings set failover-timing moderate",
-        "sync now --account TEST",
-        "vendor add @other-central/vendor-root.pem",
-    ];
-    new.iter().for_each(|line| refused(&mut site, line, "`licraft ha upgrade --finish`"));
-    site.play("sync export-request new.request --account TEST\ncentral respond new.request new.response");
-    refused(&mut site, "sync import-response new.response --dry-run", "`licraft ha upgrade --finish`");
+    until_purged(&site, store::OLDEST_DATA_VERSION);
     refused(&mut site, "ha upgrade --finish", "only by restoring a backup");
     refused(&mut site, "@witness ha upgrade --finish --yes", "a witness cannot make changes");
     site.play("ha upgrade --finish --dry-run\nstop witness\nuntil upgrade.waits_for.0=witness ha status");
@@ -55,8 +50,24 @@ fn what_needs_the_new_data_waits_for_the_operator_and_says_so() {
          @secondary-node ha upgrade --finish --yes
          until upgrade=null ha status",
     );
-    site.play(&new.join("\n"));
     assert_copy_from_before(&site);
+
+    until_purged(&site, license::DATA_VERSION);
+    let instances = site.json("instance list");
+    site.play("stop witness secondary-node primary-node");
+    for node in NODES {
+        let store = site.path(node).join("raft");
+        let found = store::inspect(&store).unwrap();
+        let snapshots = std::fs::read_dir(store.join("snapshots")).unwrap().map(|file| file.unwrap().path());
+        let (meta, state) = store::read_snapshot(std::fs::File::open(snapshots.max().unwrap()).unwrap()).unwrap();
+        assert_eq!(state.data_version(), license::DATA_VERSION, "{node}");
+        // The first start has purged less, and the operations since then have taken more than five entries.
+        let purged = found.log.unwrap().unwrap().purged.unwrap();
+        assert!(purged.index + 5 >= meta.last_log_id.unwrap().index, "{node}: {purged}, {meta}");
+        std::fs::remove_dir_all(store.join("image")).unwrap();
+    }
+    site.play("start primary-node secondary-node witness\nuntil cluster=normal ha status");
+    assert_eq!(site.json("instance list").as_array().unwrap().len(), instances.as_array().unwrap().len());
 }
 
 #[test]

@@ -3,6 +3,7 @@
 
 mod answers;
 mod commands;
+mod conversion;
 mod data;
 mod declarations;
 mod finish;

@@ -1,9 +1,9 @@
-//! One cluster of the real program of each release and today's.
+//! One cluster of the real program of the last release and today's.
 
 use super::story;
 use std::path::Path;
 use std::sync::mpsc::{TryRecvError, channel};
-use testkit::pins::{NODES, RELEASES, Release, Site};
+use testkit::pins::{NODES, Release, Site};
 
 /// Makes changes through both data nodes and by a product, with each data node as the active one.
 fn work(site: &mut Site, round: &mut u64) {
@@ -48,20 +48,14 @@ fn replace(site: &mut Site, node: &str, program: &Path, product: &Path) {
 }
 
 #[test]
-#[ignore = "long: builds each release from git"]
-fn a_cluster_of_each_release_is_updated_node_by_node() {
-    RELEASES.iter().for_each(update);
-}
-
-fn update(release: &Release) {
+#[ignore = "long: restarts each node, and works after each step"]
+fn a_cluster_of_the_last_release_is_updated_node_by_node() {
+    let release = Release::last();
     let [old, new] =
         [testkit::release(release.commit), testkit::program().into()].map(|path| path.canonicalize().unwrap());
     let (mut site, mut round) = (Site::unpack(&old, &story::pinned(release)), 0);
     story::start(&mut site);
-    let go_on = story::part("go on");
-    // Releases before 0.6.0 know the command only by its former name.
-    let has_respond = site.runner(&old)().args(["central", "respond", "--help"]).output().unwrap().status.success();
-    site.play(&if has_respond { go_on } else { go_on.replace("central respond", "central answer") });
+    site.play(&story::part("go on"));
     let [primary, secondary, witness] = NODES;
     for (node, program) in [(secondary, &new), (secondary, &old), (witness, &new), (primary, &new), (secondary, &new)] {
         replace(&mut site, node, program, &old);

@@ -33,8 +33,8 @@ fn the_previous_minor_version_is_released_and_pinned() {
     let (major, minor) = minor_versions().into_iter().filter(|version| *version < today).max().unwrap();
     let prefix = format!("{major}.{minor}.");
     let row = versions::table().into_iter().rfind(|row| row.version.starts_with(&prefix));
-    let row = row.unwrap_or_else(|| panic!("the table in docs/upgrade-older.md lacks version {major}.{minor}"));
-    let commit = row.commit.unwrap_or_else(|| panic!("docs/upgrade-older.md must name one commit for {}", row.version));
+    let row = row.unwrap_or_else(|| panic!("the table in docs/upgrade.md lacks version {major}.{minor}"));
+    let commit = row.commit.unwrap_or_else(|| panic!("docs/upgrade.md must name one commit for {}", row.version));
     assert!(
         RELEASES.iter().any(|release| release.commit == commit),
         "{} ({commit}) has no pin; tests/support/testkit/pins.rs says how pins are made",
@@ -48,7 +48,7 @@ fn the_previous_minor_version_is_released_and_pinned() {
 #[test]
 fn only_the_newest_data_format_of_a_development_build_is_open() {
     let open: Vec<_> = (1..=license::DATA_VERSION).filter(|version| versions::is_open(*version)).collect();
-    assert!(versions::last_released() >= 9, "a release has left the table in docs/upgrade-older.md");
+    assert!(versions::last_released() >= 9, "a release has left the table in docs/upgrade.md");
     assert!(open.is_empty() || open == [license::DATA_VERSION], "a release has only one new data format: {open:?}");
     assert!(open.is_empty() || env!("CARGO_PKG_VERSION").contains('-'));
 }

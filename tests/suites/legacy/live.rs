@@ -1,4 +1,4 @@
-//! The whole upgrade of `docs/upgrade-older.md`, over the network, with the real old program as the agent.
+//! The whole upgrade of `docs/upgrade.md`, over the network, with the real old program as the agent.
 
 use super::site::Site;
 use testkit::wait::until;

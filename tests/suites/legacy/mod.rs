@@ -19,7 +19,7 @@ fn a_single_server_converts_when_it_starts_with_all_that_is_only_in_its_log() {
     let before = site.files("single");
     let node = site.serving("single");
     shown::compare(&site.shown["single"], Words::Today, |words| node.json(words));
-    assert!(node.signs_in("late") && node.log().contains("Pair standbys and witnesses again"));
+    assert!(node.signs_in("late") && node.json("event list").to_string().contains("Pair standbys and witnesses again"));
     let (Ok(doctor) | Err(doctor)) = node.output("doctor");
     assert!(doctor.contains("all totals equal a recount over 2 product instances"), "{doctor}");
     for product in ["newest", "readmitted"] {
@@ -27,7 +27,7 @@ fn a_single_server_converts_when_it_starts_with_all_that_is_only_in_its_log() {
     }
 
     let kept = node.json("ha set-aside list");
-    assert!(kept[1]["why"].as_str().unwrap().contains("37524fa"), "{kept}");
+    assert!(kept[1]["why"].as_str().unwrap().contains("was converted"), "{kept}");
     let mut now = site.files(&format!("single/set-aside/{}", kept[1]["name"].as_str().unwrap()));
     now.retain(|name, _| name != "why.txt" && name != "label.json");
     now.insert("notes.txt".into(), site.files("single")["notes.txt"]);
@@ -60,7 +60,7 @@ fn a_crash_at_any_step_of_the_conversion_loses_nothing() {
     ] {
         let site = Site::committed();
         site.shell(&format!(
-            "rm -r single; cp -a --sparse=always {} .; cd single; {step}",
+            "rm -r single; cp -a --sparse=always {} .; cd single; rm -f last-service; {step}",
             done.path("single").display()
         ));
         let node = site.serving("single");
@@ -139,14 +139,11 @@ fn a_backup_verifies_and_restores() {
     // A restore keeps no history of the nodes, and no virtual address.
     expected["settings get"].as_array_mut().unwrap().retain(|row| row["setting"] != "vip");
     expected.as_object_mut().unwrap().remove("ha history");
-    // So the name in the certificate becomes the address of the node, and waits for central.
+    // So the name in the certificate becomes the address of the node.
     let mut settings = expected["settings get"].as_array_mut().unwrap().iter_mut();
     settings.find(|row| row["setting"] == "host-common-name").unwrap()["value"] = json!("127.0.37.5");
-    shown::compare(&expected, Words::Then, |words| {
-        let mut shown = node.json(words);
-        shown.as_array_mut().into_iter().for_each(|rows| rows.retain(|row| row["kind"] != "common-name-pending"));
-        shown
-    });
+    expected["cert show"]["common_name"] = json!("127.0.37.5");
+    shown::compare(&expected, Words::Then, |words| node.json(words));
     assert!(node.signs_in("ann"));
     node.agent(testkit::program(), "renew", "moved");
 

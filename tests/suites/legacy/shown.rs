@@ -43,6 +43,7 @@ const NAMES: &[(&str, &str, &str)] = &[
     ("cert show", "browser_expires", "browsers/expires"),
     ("cert show", "browser_imported", "browsers/imported"),
     ("cert show", "browsers_see", ""),
+    ("cert show", "names", ""),
     ("cert show", "pending_common_name", ""),
     ("cert show", "pending_names", ""),
     ("cert show", "pending_since", ""),
@@ -50,8 +51,15 @@ const NAMES: &[(&str, &str, &str)] = &[
 ];
 
 /// Lists that the conversion adds to.
-const GROWING: [&str; 6] =
-    ["event list", "audit export", "server events", "ha history", "settings get", "license usage"];
+const GROWING: [&str; 7] = [
+    "alert list --history",
+    "event list",
+    "audit export",
+    "server events",
+    "ha history",
+    "settings get",
+    "license usage",
+];
 
 /// `shown` has the old output by command. `show` returns the present one.
 pub fn compare(shown: &Value, words: Words, show: impl Fn(&str) -> Value) {
@@ -73,12 +81,14 @@ pub fn compare(shown: &Value, words: Words, show: impl Fn(&str) -> Value) {
     assert!(faults.is_empty(), "{}", faults.join("\n"));
 }
 
-/// Three settings are gone, and `sync status` lists only registered accounts.
+/// Three settings are gone, `sync status` lists only registered accounts, and the alert for a term of one month comes
+/// only in its last days.
 fn is_gone(command: &str, row: &Value) -> bool {
     match command {
         "settings get" => {
             ["heartbeat-ms", "election-min-ms", "election-max-ms"].iter().any(|key| row["setting"] == *key)
         }
+        "alert list" => row["source"] == "TEST/Default/PLUS" && row["kind"] == "licenses-expiring",
         "sync status" => row["last_synchronization"].is_null(),
         _ => false,
     }
@@ -95,15 +105,12 @@ fn differences(command: &str, words: Words, old: &Value, new: &Value) -> Vec<Str
         };
         // Central's list of users has kept its names.
         let now = new.pointer(&format!("/{present}")).or(new.get(name)).unwrap_or(&Value::Null);
-        let worded = words == Words::Today && ["message", "action", "detail", "hash"].contains(&name.as_str());
+        // Open alerts about pools get today's words with the data format version.
+        let is_reworded = words == Words::Today || command.starts_with("alert list");
+        let worded = is_reworded && ["message", "action", "detail", "hash"].contains(&name.as_str());
         // The end of a term can now come before the regular time.
         let is_earlier = name == "next_synchronization" && now.is_string() && now.as_str() < value.as_str();
-        // The purchase advice comes before an alert's old action, and that for a suspension after it.
-        let is_advised = (command, name.as_str()) == ("alert list", "action")
-            && (plain(now).ends_with(&format!(". {}", plain(value)))
-                || plain(now).starts_with(&format!("{} If the subscription is suspended", plain(value))));
         if !present.is_empty()
-            && !is_advised
             && !is_earlier
             && !(worded && (command != "audit export" || name != "action"))
             && !same(command, words, value, now)
@@ -138,6 +145,8 @@ fn plain(value: &Value) -> String {
             ("Out Of Compliance" | "out-of-compliance" | "enabled" | "not asked for" | "valid", _) => "false".into(),
             ("Insufficient Licenses", _) => "false".into(),
             (udi, _) if udi.starts_with("UDI_PID:") => udi.trim_end_matches(';').into(),
+            // The default has changed.
+            ("on Sundays at 02:00 UTC", _) => "daily at 02:00 UTC".into(),
             ("unlimited", _) => "0".into(),
             _ => text.clone(),
         },

@@ -140,22 +140,3 @@ fn a_stand_alone_server_has_names_with_their_ports_also_after_a_restore() {
     let token = cluster.run(SECONDARY, &["token", "create", "--account", "TEST-1", "-o", "json"]);
     assert!(token.contains(&format!("https://{name}/")), "{token}");
 }
-
-#[test]
-#[ignore = "long: builds release 0.1 from git"]
-fn names_are_refused_while_a_member_runs_an_older_version() {
-    let old = path(&testkit::release(testkit::pins::RELEASES[0].commit));
-    let mut cluster = Cluster::running(&old, &NODES, "");
-    cluster.run(PRIMARY, &["ha", "deploy", "--vip", VIP]);
-    let refused = |cluster: &Cluster, node| {
-        let said = cluster.refused(node, &["ha", "deploy", "--name", FQDN, "--yes"]);
-        assert!(said.contains("older version") && said.contains("ha upgrade --finish"), "{said}");
-        assert!(cluster.host(node).has(VIP));
-    };
-    refused(&cluster, PRIMARY);
-    cluster.terminate(SECONDARY);
-    // This starts today's program.
-    cluster.start_without(SECONDARY, "-sys_boot");
-    until("a switchover", || cluster.ends(PRIMARY, &["ha", "switchover"]).0 == Some(0));
-    refused(&cluster, SECONDARY);
-}

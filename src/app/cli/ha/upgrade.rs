@@ -1,6 +1,7 @@
 //! `licraft ha upgrade`. The command leads, because each node restarts on the way. It remembers nothing: each step
 //! follows from the status, so it can be repeated after any interruption.
 
+mod older;
 mod watch;
 
 use super::super::Context;
@@ -41,6 +42,9 @@ pub struct Args {
 
 pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
     let status = watch::status(context).await?;
+    if !args.finish {
+        older::refuse_cluster(&status)?;
+    }
     need_the_command(&status)?;
     match args.finish {
         true => finish(&args, context, &status).await?,
@@ -62,20 +66,14 @@ fn plan(status: &ClusterStatus) -> Vec<(NodeStatus, Installed)> {
     in_order(status).into_iter().filter_map(step).collect()
 }
 
-/// Refuses if a node runs a release from before this command.
+/// Refuses if this node runs a release from before this command.
 fn need_the_command(status: &ClusterStatus) -> Result<(), CliError> {
-    let older = in_order(status).into_iter().filter(|node| !node.version.is_empty() && node.installed.is_none());
-    let older: Vec<&str> = older.map(|node| node.name.as_str()).collect();
-    let Some(first) = older.first() else { return Ok(()) };
-    // Such a node passes on nothing about the programs of the others.
-    let (who, which) = match status.nodes.len() > 1 && older.contains(&status.this_node.as_str()) {
-        true => (status.this_node.as_str(), "the witness, the standby, and the active node last".to_owned()),
-        false => (*first, older.join(", then ")),
+    let Some(node) = status.nodes.iter().find(|node| !node.version.is_empty() && node.installed.is_none()) else {
+        return Ok(());
     };
-    Err(CliError::cluster(format!("{who} runs a release that does not have this command")).hint(format!(
-        "install the new binary and run `systemctl restart licraft` on {which}; after each node, wait until `licraft \
-         ha status` shows no problem"
-    )))
+    older::refuse_cluster(status)?;
+    Err(CliError::cluster(format!("{} runs a release that does not have this command", node.name))
+        .hint("install the new binary and run `systemctl restart licraft`, which converts the data"))
 }
 
 async fn restart_all(args: &Args, context: &Context) -> Result<(), CliError> {
@@ -88,7 +86,6 @@ async fn restart_all(args: &Args, context: &Context) -> Result<(), CliError> {
             ),
         )
     })?;
-    need_the_command(&status)?;
     let mut steps = plan(&status);
     for (node, next) in &steps {
         restart(context, &node.name, true).await?;
@@ -98,6 +95,9 @@ async fn restart_all(args: &Args, context: &Context) -> Result<(), CliError> {
     let stays = |node: &&NodeStatus| !steps.is_empty() && steps.iter().all(|(step, _)| step.name != node.name);
     for node in status.nodes.iter().filter(stays) {
         context.say(&format!("{} stays at {}: no other binary is installed there", node.name, node.release()));
+    }
+    if !steps.is_empty() && older::needs_conversion(&status) {
+        context.say("The restart converts the data. The previous release can then read only the copy in set-aside/.");
     }
     let rows: Vec<Row> = steps.iter().map(|(node, next)| row(node, next)).collect();
     if !args.dry_run && !steps.is_empty() {

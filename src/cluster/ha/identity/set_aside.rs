@@ -285,8 +285,13 @@ pub fn finish_restore(data_dir: &Path, now: Millis) -> io::Result<Option<String>
         if without(&restoring, RESTORING).ends_with(UPGRADE) {
             // Nobody has asked for this, so a node file or a socket in the folder must stay.
             let is_data = |path: &Path| legacy::folder::FILES.iter().any(|name| path.ends_with(name));
-            let why = format!("the data of {} was converted", legacy::VERSION);
-            set_some_aside(data_dir, now, &why, Kind::Other, is_data)?;
+            set_some_aside(
+                data_dir,
+                now,
+                "the data of an older version of licraft was converted",
+                Kind::Other,
+                is_data,
+            )?;
         } else {
             set_aside(data_dir, now, "other data was restored")?;
         }

@@ -1,22 +1,22 @@
-//! Converts the data folder of licraft `37524fa`. A server with one data node does so when it starts. In a cluster,
-//! each data node has a copy and only one may go on, so an operator chooses it with `ha promote`.
+//! Converts a data directory that is older than the last release's. A server with one data node does so when it starts.
+//! In a cluster, each data node has a copy and only one may go on, so an operator chooses it with `ha promote`.
 
 use super::restore;
 use crate::commands::internal;
-use crate::identity::set_aside::{self, UPGRADE};
-use crate::identity::{STOPPED, fresh};
+use crate::identity::set_aside::{self, STORE, UPGRADE};
+use crate::identity::{ClusterCa, NodeIdentity, STOPPED, fresh};
 use crate::joining::founder;
 use anyhow::{Context, Result};
 use config::Config;
-use legacy::VERSION;
 use legacy::folder::{Data, Found};
-use license::Millis;
+use license::{BatchAuth, Millis};
 use machine::rfc3339;
 use net::{AdminError, Kind};
 use operations::Progress;
 use proto::admin::{PromoteRequest, PromotionStakes};
 use std::path::Path;
 use std::sync::Arc;
+use store::{OLDEST_DATA_VERSION, OlderState, Store, StoreOptions};
 
 /// The folder for a copy of the old image, beside the set-aside data.
 const SCRATCH: &str = "image.copying";
@@ -24,31 +24,44 @@ const SCRATCH: &str = "image.copying";
 const PAIR_AGAIN: &str = "run `licraft ha invite` on the converted node, then `licraft ha join ADDRESS --replace` \
                           (with `--witness` for the witness) on each other node";
 
+/// The content of a data directory that must be converted.
+struct Older {
+    /// The program that has written it, for messages.
+    writer: String,
+    found: Found,
+    /// See [`ClusterCa::bridges`].
+    bridges: Vec<Vec<u8>>,
+}
+
 /// Why a node with older data waits, and what to do.
 #[derive(Clone, Debug)]
 pub struct Waiting {
+    writer: String,
     why: String,
     hint: String,
 }
 
 impl Waiting {
     pub fn error(&self) -> AdminError {
-        AdminError::new(Kind::State, format!("this node has the data of {VERSION}")).because(&self.why).hint(&self.hint)
+        let what = format!("this node has the data of {}", self.writer);
+        AdminError::new(Kind::State, what).because(&self.why).hint(&self.hint)
     }
 
     pub fn in_words(&self) -> String {
-        format!("This node has the data of {VERSION}, and waits: {}. Next: {}.", self.why, self.hint)
+        format!("This node has the data of {}, and waits: {}. Next: {}.", self.writer, self.why, self.hint)
     }
 }
 
-/// Converts the older data, unless this needs an operator. Then it returns why the node waits.
+/// Converts older data, unless this needs an operator. Then it returns why the node waits.
 pub async fn at_start(config: &Config, now: Millis) -> Result<Option<Waiting>> {
-    let waiting = match read_older(&config.data_dir).await? {
+    let Some(Older { writer, found, bridges }) = read_older(&config.data_dir).await? else { return Ok(None) };
+    let waiting = match found {
         Found::Data(data) if data.others().is_empty() => {
             let stopped = config.data_dir.join(STOPPED).exists();
-            return convert(config, now, *data, stopped).await.map(|()| None);
+            return convert(config, now, *data, bridges, stopped).await.map(|()| None);
         }
         Found::Data(data) => Waiting {
+            writer,
             why: format!(
                 "only one data node of a cluster can be converted. {}",
                 match data.was_active() {
@@ -60,7 +73,7 @@ pub async fn at_start(config: &Config, now: Millis) -> Result<Option<Waiting>> {
                 "stop the older version on all nodes, and run `licraft ha promote` on the one that was active last; {PAIR_AGAIN}"
             ),
         },
-        Found::Nothing(why) => Waiting { why: why.into(), hint: format!("convert a data node; {PAIR_AGAIN}") },
+        Found::Nothing(why) => Waiting { writer, why: why.into(), hint: format!("convert a data node; {PAIR_AGAIN}") },
     };
     tracing::error!("{}", waiting.in_words());
     Ok(Some(waiting))
@@ -74,10 +87,11 @@ pub async fn promote(
     request: &PromoteRequest,
     progress: &Progress,
 ) -> Result<PromotionStakes, AdminError> {
-    let Found::Data(data) = read_older(&config.data_dir).await.map_err(internal)? else { return Err(waiting.error()) };
+    let older = read_older(&config.data_dir).await.map_err(internal)?;
+    let Some(Older { writer, found: Found::Data(data), bridges }) = older else { return Err(waiting.error()) };
     let newest = rfc3339(data.server.state.now());
     let lacks = format!("licenses granted after {newest} may be unknown here: this node was a standby");
-    let next = format!("The data of {VERSION} is converted. To get a cluster again, {PAIR_AGAIN}.");
+    let next = format!("The data of {writer} is converted. To get a cluster again, {PAIR_AGAIN}.");
     let stakes =
         PromotionStakes { others: data.others(), lacks: if data.was_active() { String::new() } else { lacks }, next };
     if request.only_look {
@@ -89,11 +103,15 @@ pub async fn promote(
             .hint("promote the node that was active last; if it is lost, repeat the command with --accept-data-loss"));
     }
     progress.step("Converting the data, and setting the old data aside...");
-    convert(config, now, *data, false).await.map_err(internal)?;
+    convert(config, now, *data, bridges, false).await.map_err(internal)?;
     Ok(stakes)
 }
 
-async fn read_older(data_dir: &Path) -> Result<Found> {
+/// `None` if the node can run with its data as it is.
+async fn read_older(data_dir: &Path) -> Result<Option<Older>> {
+    if !legacy::folder::is_unversioned(data_dir) {
+        return read_versioned(data_dir).await;
+    }
     let dir = data_dir.to_owned();
     let read = tokio::task::spawn_blocking(move || {
         let scratch = dir.join(set_aside::FOLDER).join(SCRATCH);
@@ -102,23 +120,48 @@ async fn read_older(data_dir: &Path) -> Result<Found> {
         }
         legacy::folder::read(&dir, &scratch)
     });
-    read.await?.with_context(|| {
+    let found = read.await?.with_context(|| {
         format!(
-            "{} has the data of {VERSION}, which cannot be converted and is left as it is. To continue without it, \
+            "{} has the data of {}, which cannot be converted and is left as it is. To continue without it, \
              move that directory away, then restore a backup or provision this node again. The reason",
-            data_dir.display()
+            data_dir.display(),
+            legacy::VERSION
         )
-    })
+    })?;
+    Ok(Some(Older { writer: legacy::VERSION.into(), found, bridges: Vec::new() }))
+}
+
+async fn read_versioned(data_dir: &Path) -> Result<Option<Older>> {
+    let store = data_dir.join(STORE);
+    // A retired node has no keys, and never runs with its data again.
+    let can_run = crate::identity::has_keys(data_dir) && Store::exists(&store);
+    if !can_run || Store::base_version(&store)? >= Some(OLDEST_DATA_VERSION) {
+        return Ok(None);
+    }
+    let identity = NodeIdentity::load(data_dir)?;
+    let auth = identity.sealer.clone().map(|sealer| Arc::new(sealer) as Arc<dyn BatchAuth>);
+    let older = Store::read_older(&store, StoreOptions { auth, ..StoreOptions::default() }).await;
+    let Some(OlderState { state, index }) = older.context("opening the store")? else { return Ok(None) };
+    let node_id = identity.file.node_id;
+    // A node that still copies the log has the data of an earlier day, also in a cluster that is new enough.
+    if state.member(node_id).is_none() || crate::epoch::rejoining(data_dir) {
+        return Ok(None);
+    }
+    let writer = format!("an older version of licraft (data format {})", state.data_version());
+    let keys = identity.sealer.clone().zip(identity.authority());
+    let server = keys.map(|(sealer, ca)| legacy::Server { state, sealer, ca });
+    let found = legacy::folder::versioned(data_dir, server, node_id, index);
+    Ok(Some(Older { writer, found, bridges: identity.ca.load().bridges.clone() }))
 }
 
 /// Prepares the new folder beside the old one, and exchanges them. One rename decides it: before it, a crash leaves
 /// the old data in use, and after it, the next start completes the exchange.
-async fn convert(config: &Config, now: Millis, mut data: Data, stopped: bool) -> Result<()> {
-    let ca = &data.server.ca;
-    let ca = pki::ca::Authority::from_parts(ca.cert_der().to_vec(), ca.key_pkcs8().to_vec().into())?;
-    let identity = fresh::identity(config, now, data.node_id, Arc::new(ca), data.server.sealer.clone())?;
+async fn convert(config: &Config, now: Millis, mut data: Data, bridges: Vec<Vec<u8>>, stopped: bool) -> Result<()> {
+    let ca = data.server.ca.clone();
+    let identity = fresh::identity(config, now, data.node_id, ca.clone(), data.server.sealer.clone())?;
+    identity.ca.store(Arc::new(ClusterCa { certificate: ca.cert_der().to_vec(), bridges, authority: Some(ca) }));
     let member = founder::first_member(config, &identity, now)?;
-    data.go_on_alone(&member).with_context(|| format!("converting the data of {VERSION}"))?;
+    data.go_on_alone(&member).context("converting the data of an older version")?;
     let staged =
         restore::stage(&config.data_dir, UPGRADE, &identity, &member, data.server.state.clone(), data.index).await?;
     if stopped {
@@ -126,9 +169,6 @@ async fn convert(config: &Config, now: Millis, mut data: Data, stopped: bool) ->
     }
     set_aside::begin_restore_of_staged(&config.data_dir, UPGRADE)?;
     set_aside::finish_restore(&config.data_dir, now)?;
-    tracing::warn!(
-        "the data of {VERSION} was converted; `licraft ha set-aside list` shows the old data. Upgrade central too, \
-             and synchronize each account: new products can register after that. Pair standbys and witnesses again"
-    );
+    tracing::warn!("the data of an older version was converted; `licraft ha set-aside list` shows the old data");
     Ok(())
 }

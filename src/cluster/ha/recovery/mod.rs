@@ -1,7 +1,7 @@
 //! The ways back from lost, diverged or duplicated data.
 
+pub mod conversion;
 pub mod digests;
-pub mod legacy_folder;
 pub mod local_copies;
 pub mod promote;
 pub mod restore;

@@ -67,7 +67,9 @@ pub async fn stage_backup(config: &Config, now: Millis, backup: Backup) -> anyho
     let identity = fresh::identity(config, now, 1, backup.ca, backup.sealer)?;
     let member = founder::first_member(config, &identity, now)?;
     let mark = random::u128() % u128::from(MAX_RESTORE_MARK) + 1;
-    let state = backup.state.clone().restored(now, u64::try_from(mark)?, member.clone());
+    let mut state = backup.state.clone();
+    legacy::versioned::bring_up_to_date(&mut state).context("converting the data of the backup")?;
+    let state = state.restored(now, u64::try_from(mark)?, member.clone());
     let staged = stage(&config.data_dir, set_aside::BACKUP, &identity, &member, state, backup.manifest.index).await?;
     Ok(crate::twins::remember_origin(&staged, config, &backup.state)?)
 }

@@ -1,4 +1,4 @@
-//! The steps of `docs/upgrade.md` with the real programs of older releases. A link stands for the package, and the test
+//! The steps of `docs/upgrade.md` with the real programs of the last release. A link stands for the package, and the test
 //! for systemd.
 
 use super::rig::{ALL, Products, Programs, cluster_of, install, runs};
@@ -9,13 +9,13 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use testkit::cluster::{Cluster, PRIMARY, SECONDARY, WITNESS, until};
 use testkit::lab::succeeded;
-use testkit::pins::{RELEASES, Release};
+use testkit::pins::{Release, Site};
 
-const FROM_RELEASE: &str = "From release 0.1";
+const ROLLING: &str = "Upgrade a cluster";
 const SYNC: &[&str] = &["sync", "now", "--account", "TEST-1"];
 
 fn release() -> PathBuf {
-    testkit::release(RELEASES[0].commit)
+    testkit::release(Release::last().commit)
 }
 
 /// The witness, the standby and the active node of a normal cluster.
@@ -27,7 +27,7 @@ fn roles(cluster: &Cluster) -> [&'static str; 3] {
 
 /// Carries out the numbered steps under a heading, with `package` as what they install.
 pub fn follow(cluster: &mut Cluster, heading: &str, package: &Path, mut after_step: impl FnMut(&mut Cluster)) {
-    let guide = concat!(include_str!("../../../../docs/upgrade.md"), include_str!("../../../../docs/upgrade-older.md"));
+    let guide = include_str!("../../../../docs/upgrade.md");
     let section = guide.split("\n## ").find(|section| section.starts_with(heading)).unwrap();
     let steps: Vec<&str> = section.split(". On ").skip(1).collect();
     assert!(!steps.is_empty(), "{section}");
@@ -86,22 +86,11 @@ fn measure(cluster: &mut Cluster, what: &str, seconds: &str, work: impl FnOnce(&
 
 #[test]
 fn the_last_release_is_upgraded_and_rolled_back_while_products_work() {
-    upgrade_and_roll_back(RELEASES.last().unwrap());
-}
-
-/// Release 0.1 has its own steps.
-#[test]
-#[ignore = "long: builds each release from git; CI upgrades from the last release"]
-fn each_earlier_release_is_upgraded_and_rolled_back_while_products_work() {
-    RELEASES[1..RELEASES.len() - 1].iter().for_each(upgrade_and_roll_back);
-}
-
-fn upgrade_and_roll_back(release: &Release) {
-    let old = testkit::release(release.commit);
+    let old = release();
     let mut cluster = cluster_of(&old, ALL);
     let products = Products::start(&mut cluster, &old);
     for program in [Path::new(testkit::program()), &old] {
-        follow(&mut cluster, "Upgrade a cluster", program, |_| ());
+        follow(&mut cluster, ROLLING, program, |_| ());
         runs(&cluster, ALL, program);
         cluster.run(PRIMARY, SYNC);
         cluster.equal(PRIMARY);
@@ -110,22 +99,30 @@ fn upgrade_and_roll_back(release: &Release) {
 }
 
 #[test]
-#[ignore = "long: builds release 0.1 from git"]
+fn a_cluster_with_older_data_is_not_restarted_node_by_node() {
+    let mut site = Site::unpack(&release(), &Release::named("7dbed239").file("pair.tar.gz"));
+    site.play("start primary-node secondary-node\nuntil upgrade.data_version=10 ha status");
+    site.program = std::path::absolute(testkit::program()).unwrap();
+    says(&site.attempt("ha upgrade --yes").1.unwrap(), &["too old for a rolling upgrade", "ha upgrade --finish"]);
+    site.play("retry ha upgrade --finish --yes\nuntil upgrade=null ha status\nha upgrade --dry-run");
+}
+
+#[test]
+#[ignore = "long: restarts each node many times"]
 fn the_guide_leads_there_and_back_until_the_upgrade_is_finished() {
     let programs = Programs::new();
     let (old, new, next) = (release(), programs.copy("new"), programs.copy("next"));
     let mut cluster = cluster_of(&old, ALL);
     let products = Products::start(&mut cluster, &old);
-    says(&cluster.refused(PRIMARY, UPGRADE), &["does not have this command", "systemctl restart licraft"]);
     let switchover = |cluster: &mut Cluster| drop(cluster.run(roles(cluster)[2], &["ha", "switchover"]));
-    measure(&mut cluster, "a switchover of release 0.1", "20", switchover);
-    for (heading, program) in [(FROM_RELEASE, &new), ("Upgrade a cluster", &next), ("Roll back", &old)] {
+    measure(&mut cluster, "a switchover of the last release", "20", switchover);
+    for (heading, program) in [(ROLLING, &new), (ROLLING, &next), ("Roll back", &old)] {
         measure(&mut cluster, heading, "70", |cluster| follow(cluster, heading, program, |_| ()));
         runs(&cluster, ALL, program);
         cluster.run(PRIMARY, SYNC);
         cluster.equal(PRIMARY);
     }
-    follow(&mut cluster, FROM_RELEASE, &new, |_| ());
+    follow(&mut cluster, ROLLING, &new, |_| ());
     measure(&mut cluster, "a switchover", "20", switchover);
 
     install(&cluster, &[WITNESS], &old);
@@ -141,7 +138,7 @@ fn the_guide_leads_there_and_back_until_the_upgrade_is_finished() {
 }
 
 #[test]
-#[ignore = "long: builds release 0.1 from git"]
+#[ignore = "long: restarts each node many times"]
 fn a_node_is_killed_at_each_step_of_the_guide() {
     let programs = Programs::new();
     let (old, new) = (release(), programs.copy("new"));
@@ -167,7 +164,7 @@ fn a_node_is_killed_at_each_step_of_the_guide() {
             roles(cluster) == before
         });
     };
-    for (heading, program) in [(FROM_RELEASE, &new), ("Roll back", &old)] {
+    for (heading, program) in [(ROLLING, &new), ("Roll back", &old)] {
         follow(&mut cluster, heading, program, kill);
         runs(&cluster, ALL, program);
         cluster.equal(PRIMARY);
@@ -176,13 +173,13 @@ fn a_node_is_killed_at_each_step_of_the_guide() {
 }
 
 #[test]
-#[ignore = "long: builds release 0.1 from git"]
+#[ignore = "long: restarts each node many times"]
 fn the_command_is_repeated_after_a_kill_at_each_step() {
     let programs = Programs::new();
     let (old, mut new) = (release(), ["a", "b"].map(|name| programs.copy(name)));
     let mut cluster = cluster_of(&old, ALL);
     let products = Products::start(&mut cluster, &old);
-    follow(&mut cluster, FROM_RELEASE, &new[0], |_| ());
+    follow(&mut cluster, ROLLING, &new[0], |_| ());
     // The fourth victim is the command.
     for (step, victim) in (0..3).flat_map(|step| (0..4).map(move |victim| (step, victim))) {
         new.reverse();

@@ -12,7 +12,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use testkit::cluster::{CENTRAL, CLIENT, Cluster, PRIMARY, SECONDARY, THIRD, VIP, WITNESS, path, text, until};
 use testkit::lab::succeeded;
-use testkit::pins::{RELEASES, Release};
+use testkit::pins::Release;
 use testkit::program;
 
 const ACME: &str = "acme";
@@ -34,17 +34,7 @@ fn words(line: &str) -> Vec<&str> {
 
 #[test]
 fn two_vendors_share_a_cluster_through_an_upgrade_a_failover_and_a_restore() {
-    share_a_cluster(RELEASES.last().unwrap());
-}
-
-#[test]
-#[ignore = "long: builds ad3da48c from git; CI starts from the last release"]
-fn a_cluster_from_before_vendors_gets_a_second_vendor() {
-    share_a_cluster(Release::named("ad3da48c"));
-}
-
-fn share_a_cluster(release: &Release) {
-    let old = testkit::release(release.commit);
+    let old = testkit::release(Release::last().commit);
     let mut site = Site { cluster: cluster_of(&old, ALL), node: PRIMARY, environment: Vec::new() };
     site.cluster.licensed_for(&[("BASE", "Base", 10)]);
     site.environment.push(("LICRAFT_CONNECTION".into(), text(&site.json("token create"), "connection")));

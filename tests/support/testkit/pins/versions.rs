@@ -1,6 +1,6 @@
 //! The manual's table of versions, which defines what is released.
 
-const MANUAL: &str = include_str!("../../../../docs/upgrade-older.md");
+const MANUAL: &str = include_str!("../../../../docs/upgrade.md");
 
 /// A row of the table.
 pub struct Row {
