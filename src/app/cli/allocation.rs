@@ -7,7 +7,7 @@ use super::output::{Format, Row, print_list, print_one};
 use super::place::Place;
 use proto::admin::{
     AllocationClient, ExplainRequest, ListSeatRulesRequest, RuleTarget, RulesClient, SeatRule, SeatRuleKind,
-    SeatRulesClient, SetAllocationRuleRequest, SetSeatRuleRequest, VirtualAccountRef,
+    SeatRulesClient, SetAllocationRuleRequest, VirtualAccountRef,
 };
 use tonic::{Code, Response};
 
@@ -228,23 +228,14 @@ pub async fn run(verb: Verb, context: &Context) -> Result<(), CliError> {
 async fn set(request: SetAllocationRuleRequest, context: &Context) -> Result<(), CliError> {
     let rule = context.call(request.clone(), async |rules: &mut RulesClient<_>, request| {
         match rules.check(request).await {
-            // An older server has no such call, and a repeated removal finds no rule. The change itself decides.
-            Err(status) if matches!(status.code(), Code::Unimplemented | Code::NotFound) => Ok(Response::new(None)),
+            // A repeated removal finds no rule. The change itself decides.
+            Err(status) if status.code() == Code::NotFound => Ok(Response::new(None)),
             response => Ok(response?.map(Some)),
         }
     });
     let rule = rule.await?;
     let done = &confirmation(&request, rule.as_ref());
-    // Older servers know only this call.
-    if request.target() == RuleTarget::Unspecified
-        && matches!(request.kind(), SeatRuleKind::Reservation | SeatRuleKind::Cap)
-    {
-        let SetAllocationRuleRequest { account, virtual_account, license, kind, name, count, .. } = request;
-        let request = SetSeatRuleRequest { account, virtual_account, license, kind, name, count };
-        context.change(done, request, SeatRulesClient::set).await?;
-    } else {
-        context.change(done, request, AllocationClient::set_rule).await?;
-    }
+    context.change(done, request, AllocationClient::set_rule).await?;
     if let Some(warning) = rule.as_ref().and_then(warning) {
         errln!("{warning}");
     }

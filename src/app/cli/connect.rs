@@ -7,7 +7,6 @@ use super::sync::not_written;
 use super::terminal::{Spinner, Yes, ask_wrapped_secret, is_interactive};
 use documents::{Invitation, InvitationError};
 use input::shell::word;
-use net::{AdminError, Kind};
 use proto::admin::{
     AcceptInvitationReply, AcceptInvitationRequest, InvitationsClient, ListVendorsRequest, VendorsClient,
 };
@@ -60,14 +59,8 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
     }
     let request =
         AcceptInvitationRequest { invitation, account: args.account.unwrap_or_default(), offline: args.offline };
-    let accept = async |client: &mut InvitationsClient<_>, request| match client.accept(request).await {
-        Err(status) if status.code() == tonic::Code::Unimplemented => {
-            Err(AdminError::new(Kind::NotBuilt, "this server is too old for invitations").run("ha upgrade").into())
-        }
-        other => other,
-    };
     let spinner = Spinner::new("connecting");
-    let reply = when_started(async || context.call(request.clone(), accept).await).await?;
+    let reply = when_started(async || context.call(request.clone(), InvitationsClient::accept).await).await?;
     drop(spinner);
     let file = reply.request.as_deref().map(write_request).transpose()?;
     match context.format {

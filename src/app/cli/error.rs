@@ -122,17 +122,17 @@ impl From<anyhow::Error> for CliError {
 impl From<tonic::Status> for CliError {
     fn from(status: tonic::Status) -> Self {
         let exit = status.metadata().get(net::EXIT_KEY).and_then(|v| v.to_str().ok()?.parse().ok());
-        let needs_force = match status.metadata().get_bin(net::FIELD_KEY) {
-            Some(field) => field.to_bytes().is_ok_and(|field| field == "force"),
-            // Releases up to 0.5.0 name no field.
-            None => status.message() == "accounts depend on this vendor's root and URL",
-        };
+        let field = status.metadata().get_bin(net::FIELD_KEY);
+        let needs_force = field.is_some_and(|field| field.to_bytes().is_ok_and(|field| field == "force"));
         match (exit, status.code()) {
             (Some(exit), _) => Self { exit, needs_force, ..Self::from(AdminError::from(status)) },
             // This error does not come from our service: the connection broke.
             (None, tonic::Code::Unavailable | tonic::Code::Cancelled | tonic::Code::Unknown) => {
                 let error = AdminError::new(Kind::Unknown, "the node stopped answering").because(status.message());
                 error.hint("check `licraft ha status`; the change may have been made").into()
+            }
+            (None, tonic::Code::Unimplemented) => {
+                AdminError::new(Kind::NotBuilt, "this server is too old for this command").run("ha upgrade").into()
             }
             (None, _) => Self::failed(status.message()),
         }

@@ -5,9 +5,8 @@ use super::error::CliError;
 use super::output::Format;
 use input::shell::word;
 use proto::admin::{License, LicenseSummariesClient, LicenseSummary, LicenseSummaryRequest, VirtualAccountRef};
-use tonic::{Code, Response};
 
-/// `None` for an older server, and for plain output, whose lines must all have the same columns.
+/// `None` for plain output, whose lines must all have the same columns.
 pub async fn fetch(
     license: String,
     place: VirtualAccountRef,
@@ -17,13 +16,7 @@ pub async fn fetch(
         return Ok(None);
     }
     let request = LicenseSummaryRequest { account: place.account, virtual_account: place.virtual_account, license };
-    let summary = context.call(request, async |summaries: &mut LicenseSummariesClient<_>, request| {
-        match summaries.show(request).await {
-            Err(status) if status.code() == Code::Unimplemented => Ok(Response::new(None)),
-            response => Ok(response?.map(Some)),
-        }
-    });
-    summary.await
+    context.call(request, LicenseSummariesClient::show).await.map(Some)
 }
 
 pub fn print(summary: &LicenseSummary, pools: &[License], context: &Context) {

@@ -49,9 +49,7 @@ impl From<ClusterStatus> for pb::ClusterStatus {
 
 impl From<pb::ClusterStatus> for ClusterStatus {
     fn from(s: pb::ClusterStatus) -> Self {
-        // Releases up to 0.5.0 send only the failed action.
-        let by_action = || s.failed_actions.iter().any(|action| action.what.starts_with("point the Service"));
-        let is_endpoint_failing = s.endpoint_failing.unwrap_or_else(by_action);
+        let is_endpoint_failing = s.endpoint_failing();
         Self {
             cluster: match s.cluster() {
                 pb::ClusterState::Normal => ClusterState::Normal,

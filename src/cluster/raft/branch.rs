@@ -38,18 +38,27 @@ impl Fact for Branch {
 }
 
 /// Who stands behind a part of the cluster.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "u32", into = "u32")]
 pub enum Backing {
-    /// Release 0.5 and older do not say.
-    #[default]
-    Unknown,
     /// A pair, or a node that is the only voter. It can make changes although it is the part that was given up.
-    OneNode,
+    OneNode = 1,
     /// Most of at least three members.
-    Majority,
+    Majority = 2,
     /// From a newer release. It is never sent.
-    #[serde(other)]
     Newer,
+}
+
+impl From<u32> for Backing {
+    fn from(number: u32) -> Self {
+        [Self::OneNode, Self::Majority].into_iter().find(|known| *known as u32 == number).unwrap_or(Self::Newer)
+    }
+}
+
+impl From<Backing> for u32 {
+    fn from(backing: Backing) -> Self {
+        backing as Self
+    }
 }
 
 /// What happens when two parts meet.
@@ -73,7 +82,7 @@ impl Branch {
     pub fn meets(&self, other: &Self) -> Meeting {
         let meeting = self.compare_epochs(other);
         // Both parts must decide alike.
-        if [self, other].iter().any(|part| matches!(part.backing, Backing::Unknown | Backing::Newer)) {
+        if [self, other].iter().any(|part| part.backing == Backing::Newer) {
             return meeting;
         }
         let (lower, higher) = if self.epoch.counter < other.epoch.counter { (self, other) } else { (other, self) };
@@ -128,7 +137,7 @@ mod tests {
 
     fn branch(counter: u64, last: u64, changed: u64, splits: &[Split]) -> Branch {
         let epoch = Epoch { counter, id: u128::from(counter) };
-        Branch { node: 1, epoch, splits: splits.to_vec(), last, changed: Millis(changed), backing: Backing::Unknown }
+        Branch { node: 1, epoch, splits: splits.to_vec(), last, changed: Millis(changed), backing: Backing::Newer }
     }
 
     /// Compares from both sides: if one gives way, the other continues, and in a conflict exactly one yields.
@@ -153,7 +162,7 @@ mod tests {
 
     #[test]
     fn the_part_that_was_promoted_last_serves_unless_a_majority_has_kept_running() {
-        use Backing::{Majority, OneNode, Unknown};
+        use Backing::{Majority, Newer, OneNode};
         let promoted = branch(2, 120, 9_000, &[SPLIT]);
         let yields = |old: &Branch, backing, promoted_backing| {
             let old = Branch { backing, ..old.clone() };
@@ -165,7 +174,7 @@ mod tests {
         let old = branch(1, 104, 5_100, &[]);
         assert!(yields(&old, OneNode, OneNode) && yields(&old, OneNode, Majority));
         assert!(!yields(&old, Majority, OneNode));
-        assert!(!yields(&old, Unknown, OneNode) && !yields(&old, OneNode, Unknown), "as in release 0.5");
+        assert!(!yields(&old, Newer, OneNode) && !yields(&old, OneNode, Newer), "the epochs alone decide");
 
         // The old node had taken over by itself before, once or twice.
         let takeover = |counter| Split { counter, index: 90, at: Some(Millis(1_000 * counter)) };
@@ -180,16 +189,7 @@ mod tests {
     #[test]
     fn releases_read_each_others_branches() {
         use store::codec::{decode_known, encode};
-        /// The fields of release 0.5.
-        #[derive(Serialize)]
-        struct Older {
-            node: u64,
-            epoch: Epoch,
-            splits: Vec<Split>,
-            last: u64,
-            changed: Millis,
-        }
-        /// The fields since release 0.6, with the number of the backing.
+        /// The fields, with the number of the backing.
         #[derive(Serialize)]
         struct Sent {
             node: u64,
@@ -201,7 +201,7 @@ mod tests {
         }
 
         let part = |backing| Branch { backing, ..branch(2, 120, 9_000, &[SPLIT]) };
-        let epoch = part(Backing::Unknown).epoch;
+        let epoch = part(Backing::Newer).epoch;
         let sent = |backing| {
             encode(&Sent { node: 1, epoch, splits: vec![SPLIT], last: 120, changed: Millis(9_000), backing }).unwrap()
         };
@@ -210,8 +210,6 @@ mod tests {
             assert_eq!(decode_known::<Branch>(&sent(number)).unwrap(), part(backing));
         }
         assert_eq!(decode_known::<Branch>(&sent(9)).unwrap(), part(Backing::Newer));
-        let older = encode(&Older { node: 1, epoch, splits: vec![SPLIT], last: 120, changed: Millis(9_000) }).unwrap();
-        assert_eq!(decode_known::<Branch>(&older).unwrap(), part(Backing::Unknown));
     }
 
     #[test]

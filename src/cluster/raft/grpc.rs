@@ -160,11 +160,6 @@ impl Method<pb::AppendRequest, pb::AppendReply> for GrpcPeer {
         let request = self.request(requests).map_err(wire::error_to_status)?;
         Ok(self.streams.clone().heartbeats(request).await?.into_inner().boxed())
     }
-
-    async fn unary(&self, request: pb::AppendRequest) -> Result<pb::AppendReply, Status> {
-        let request = self.request(request).map_err(wire::error_to_status)?;
-        Ok(self.client.clone().append(request).await?.into_inner())
-    }
 }
 
 #[async_trait::async_trait]
@@ -172,11 +167,6 @@ impl Method<pb::StatusRequest, pb::StatusReply> for GrpcPeer {
     async fn open(&self, requests: Requests<pb::StatusRequest>) -> Result<Responses<pb::StatusReply>, Status> {
         let request = self.request(requests).map_err(wire::error_to_status)?;
         Ok(self.streams.clone().reports(request).await?.into_inner().boxed())
-    }
-
-    async fn unary(&self, request: pb::StatusRequest) -> Result<pb::StatusReply, Status> {
-        let request = self.request(request).map_err(wire::error_to_status)?;
-        Ok(self.client.clone().status(request).await?.into_inner())
     }
 }
 

@@ -62,8 +62,8 @@ impl std::fmt::Display for Holder {
 pub struct PairReport {
     /// The mode that it follows once its peer reports the same one.
     pub mode: PairMode,
-    /// How much longer the waits of that mode are. `None` from release 0.5, which has other waits.
-    pub patience_ms: Option<u64>,
+    /// How much longer the waits of that mode are.
+    pub patience_ms: u64,
     pub standing: Standing,
     /// Whether it would follow the mode if its peer failed now.
     pub is_ready: bool,

@@ -22,8 +22,7 @@ impl Terms {
             PairMode::Tiebreaker(_) if misses_tiebreaker || peer_misses_it => PairMode::Continue,
             setting => setting,
         };
-        let is_patient = mode.tiebreaker().is_some() && !view.is_beside_0_5();
-        Self { mode, patience: if is_patient { view.patience } else { Duration::ZERO } }
+        Self { mode, patience: if mode.tiebreaker().is_some() { view.patience } else { Duration::ZERO } }
     }
 }
 
@@ -63,7 +62,7 @@ impl Agreement {
             None => false,
             Some((_, None)) => self.offer.mode == PairMode::Strict,
             Some((asked, Some(report))) => report.pair.as_ref().is_some_and(|pair| {
-                let patience = Duration::from_millis(pair.patience_ms.unwrap_or_default());
+                let patience = Duration::from_millis(pair.patience_ms);
                 *asked > self.offered && Terms { mode: pair.mode, patience } == self.offer
             }),
         };

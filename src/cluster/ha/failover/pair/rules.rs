@@ -3,9 +3,8 @@
 
 use super::agreement::{Agreement, Terms};
 use super::times::{
-    ANSWER, CLAIM, CLOSE_WATCH, FOLLOWER_WAIT, HANDICAP, LINGER, LONGEST_GAP, LONGEST_GAP_BESIDE_0_5,
-    LONGEST_GAP_IN_CLAIM, LOOSE_GAP, LOOSE_ROUND, MISSED_ROUNDS, ROUND, STAGGER, STANDBY_WAIT, UNPLUGGED_WAIT, VIEW,
-    WATCH_AFTER,
+    ANSWER, CLAIM, CLOSE_WATCH, FOLLOWER_WAIT, HANDICAP, LINGER, LONGEST_GAP, LONGEST_GAP_IN_CLAIM, LOOSE_GAP,
+    LOOSE_ROUND, MISSED_ROUNDS, ROUND, STAGGER, STANDBY_WAIT, UNPLUGGED_WAIT, VIEW, WATCH_AFTER,
 };
 use super::view::{Orders, Responder, Round, View};
 use crate::judge::{PairReport, Standing};
@@ -104,7 +103,7 @@ impl Rules {
 
         let report = PairReport {
             mode: self.agreement.offer.mode,
-            patience_ms: Some(whole_ms(self.agreement.offer.patience)),
+            patience_ms: whole_ms(self.agreement.offer.patience),
             standing: match self.claim {
                 _ if !view.peer_has_all => Standing::Alone,
                 Some(_) => Standing::Claiming,
@@ -198,10 +197,10 @@ impl Rules {
             self.phase_began = if watches { ended.unwrap_or(*now).max(self.viewed) } else { *now };
             self.unanswered = 0;
         }
-        let was_paused = now.saturating_duration_since(self.next_view) > self.longest_gap(view);
+        let was_paused = now.saturating_duration_since(self.next_view) > self.longest_gap();
         if let Some(ended) = ended.filter(|_| watches && self.peer_acts_unasked(view)) {
             let last_sight = self.answered.map_or(ended, |at| at.max(ended)).max(self.phase_began);
-            if *now - last_sight > self.longest_gap(view) {
+            if *now - last_sight > self.longest_gap() {
                 // The first cause is the true one, because a blind node stops asking.
                 let why = self.blind_spot.take().map_or_else(|| self.why_blind(view, was_paused), |doubt| doubt.why);
                 self.blind_spot = Some(Doubt { at: *now, why });
@@ -245,8 +244,8 @@ impl Rules {
         }
     }
 
-    fn longest_gap(&self, view: &View) -> Duration {
-        if view.is_beside_0_5() { LONGEST_GAP_BESIDE_0_5 } else { LONGEST_GAP + self.agreement.patience() }
+    fn longest_gap(&self) -> Duration {
+        LONGEST_GAP + self.agreement.patience()
     }
 
     /// The last round may still be answered.

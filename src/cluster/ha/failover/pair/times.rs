@@ -15,8 +15,6 @@ pub const ANSWER: Duration = Duration::from_millis(25);
 pub const VIEW: Duration = Duration::from_millis(130);
 /// A node that has heard no answer for longer may have missed a claim. Grows with the patience.
 pub const LONGEST_GAP: Duration = Duration::from_millis(625);
-/// The same beside a peer of release 0.5, whose claims last 700 ms.
-pub const LONGEST_GAP_BESIDE_0_5: Duration = Duration::from_millis(450);
 /// A claim is won when two of its rounds, this far apart, were answered. Grows with the patience.
 pub const CLAIM: Duration = Duration::from_millis(780);
 /// A claim begins again after this time without an answer, because the peer may have missed it too. Grows with the
@@ -48,7 +46,6 @@ const fn ms(time: Duration) -> u128 {
 
 const _: () = {
     assert!(ms(CLAIM) > ms(LONGEST_GAP) + ms(VIEW), "a claim must not fit into a gap");
-    assert!(700 > ms(LONGEST_GAP_BESIDE_0_5) + ms(VIEW), "nor must that of release 0.5");
     assert!(ms(LONGEST_GAP) > 2 * ms(ROUND), "one lost packet must not blind a node");
     assert!(ms(LONGEST_GAP_IN_CLAIM) > 2 * ms(ROUND), "nor must it restart a claim");
     assert!(ms(LONGEST_GAP_IN_CLAIM) < ms(CLAIM), "a claim needs more than its first and its last round");

@@ -62,10 +62,6 @@ impl View {
         let own = self.heard.lost_requests;
         own >= BAD_LINK && self.peer_pair().is_some_and(|peer| own > WORSE * peer.lost_requests)
     }
-
-    pub fn is_beside_0_5(&self) -> bool {
-        self.peer_pair().is_some_and(|pair| pair.patience_ms.is_none())
-    }
 }
 
 /// When the last requests to the peer's product port began that had each result.
