@@ -380,14 +380,10 @@ pub struct RefusedLicense {
 }
 
 impl RefusedLicense {
-    /// Whether the term has ended or was cancelled. Unlike [`Self::denial_cause`], this also works with older servers.
+    /// Whether the term has ended or was cancelled.
     #[must_use]
     pub fn is_expired(&self) -> bool {
-        match &self.cause {
-            Some(cause) => cause == "expired",
-            // Servers up to release 0.5.0 send only these sentences.
-            None => self.detail.contains("ended or was cancelled") || self.detail.contains("the grace period is over"),
-        }
+        self.cause.as_deref() == Some("expired")
     }
 }
 

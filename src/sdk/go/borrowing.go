@@ -77,15 +77,14 @@ func (s *Seat) endBorrowing(ctx context.Context) (string, error) {
 	if err := s.requireServer(ctx, tags+" stays borrowed"); err != nil {
 		return "", err
 	}
-	if err := a.requestAtServer(ctx, s.licenses, true); err != nil || len(a.borrowedAtServer()) == 0 {
-		return tags, err
-	}
-	// A server before release 0.7.0 needs two requests. Between them, a waiter can get the seat.
-	kept := s.licenses.filter(func(tag string) bool { return !borrowed.has(tag) })
-	if err := a.Borrow(ctx, 0, kept); err != nil {
+	if err := a.requestAtServer(ctx, s.licenses, true); err != nil {
 		return "", err
 	}
-	return tags, a.Request(ctx, s.licenses)
+	if stillBorrowed := a.borrowedAtServer(); len(stillBorrowed) > 0 {
+		const why = "the license server has ignored the return; ask your license administrator to upgrade it"
+		return "", fail(CodeInvalid, "%s stays borrowed: %s", strings.Join(stillBorrowed.sortedTags(), ", "), why)
+	}
+	return tags, nil
 }
 
 // requestAtServer is Request, but it asks the server even if other processes have the licenses.
@@ -139,7 +138,7 @@ func (s *Seat) obeyBorrowVariable(ctx context.Context, days int) error {
 	}
 	s.tell(tags + " is no longer borrowed")
 	if !s.Held() {
-		// An older server has given the seat to a waiter.
+		// The response to the return can deny a license, for example because it has expired.
 		return s.acquireForWork(ctx)
 	}
 	return nil

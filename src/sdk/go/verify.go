@@ -328,7 +328,7 @@ func (a *Agent) learn(ans *answer) error {
 	a.learnCA(ans.CAUpdate)
 	for _, name := range ans.Ignored {
 		// An older server ignores these. It has no rule that needs them, or gets them in a request of their own.
-		isOptional := contains([]string{"software_version", "release_date", "host", "machine", "authorize", "end_borrowing", "known_addresses"}, name)
+		isOptional := contains([]string{"software_version", "release_date", "host", "machine", "authorize", "known_addresses"}, name)
 		// No server reads all fields of a request from an instance that it has removed.
 		if !isOptional && ans.Code != "instance-unknown" {
 			a.config.Log.Printf("licraft: the server has ignored %q; it may need an update", name)

@@ -92,12 +92,10 @@ impl Client {
         let result = self.call(Call::Request(licenses.into()));
         self.with_core(|core| core.plan_end_of_borrowing(false));
         result?;
-        if !self.borrowed().is_empty() {
-            // A server before release 0.7.0 needs two requests. Between them, a waiter can get the seat.
-            let mut kept = licenses.to_vec();
-            kept.retain(|license| borrowed.iter().all(|borrowed| borrowed.tag != license.tag));
-            self.call(Call::Borrow { licenses: kept, days: 0 })?;
-            self.call(Call::Request(licenses.into()))?;
+        let still_borrowed = self.borrowed();
+        if !still_borrowed.is_empty() {
+            let why = "the license server has ignored the return; ask your license administrator to upgrade it";
+            return Err(AgentError::invalid(tags(&still_borrowed) + " stays borrowed", why));
         }
         Ok(Some(format!("{} is no longer borrowed", tags(&borrowed))))
     }

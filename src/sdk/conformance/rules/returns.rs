@@ -2,11 +2,10 @@
 
 use super::checkout::{connect_by_environment, with_directory};
 use super::rule;
-use crate::server::{JOB_TOKEN, Server, TOKEN};
+use crate::server::{JOB_TOKEN, TOKEN};
 use crate::{Rule, Run};
 use anyhow::{Result, ensure};
 use client::borrowing::BORROW_VARIABLE;
-use pki::ca::fingerprint;
 
 pub(super) const RULES: &[Rule] = &[
     rule("return.lease", lease, "A checkout borrows, and turns the seat back into a lease without releasing it."),
@@ -15,7 +14,6 @@ pub(super) const RULES: &[Rule] = &[
     rule("return.repeated", repeated, "A return whose request got lost succeeds only when it has happened."),
     rule("return.denied", denied, "A checkout that cannot borrow fails with the code of the denial."),
     rule("return.variable", variable, "LICRAFT_BORROW=0 returns the seat, or is an error."),
-    rule("return.older-server", older_server, "If the server cannot make a lease of it, the seat is requested anew."),
     rule("return.shared", shared, "An agent cannot return what another process uses, and says so."),
 ];
 
@@ -128,14 +126,6 @@ fn variable(run: &mut Run) -> Result<()> {
     ensure!(line.starts_with("error unreachable") && line.contains("SEAT stays borrowed"), "it ends with {line:?}");
     check_out(run)?;
     run.await_printed(&["SEAT is no longer borrowed"])?;
-    has_lease(run)
-}
-
-fn older_server(run: &mut Run) -> Result<()> {
-    run.server = Server::with_data_version(10)?;
-    run.set("root", &fingerprint(run.server.root.cert_der()));
-    borrow(run)?;
-    run.ok("checkout-borrow 0")?;
     has_lease(run)
 }
 

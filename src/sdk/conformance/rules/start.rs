@@ -7,7 +7,6 @@ use crate::server::{JOB_TOKEN, Reply, Server, must};
 use crate::{Rule, Run};
 use anyhow::{Context, Result, ensure};
 use license::{Command, InstanceAction, Sender};
-use pki::ca::fingerprint;
 use serde_json::json;
 
 pub(super) const RULES: &[Rule] = &[
@@ -80,10 +79,10 @@ fn queue(run: &mut Run) -> Result<()> {
 }
 
 fn older_server(run: &mut Run) -> Result<()> {
-    run.server = Server::with_data_version(9)?;
-    run.set("root", &fingerprint(run.server.root.cert_der()));
     let registration = start_job(run, "600000 SEAT=1")?;
-    ensure!(run.serve(registration)?["ignored"] == json!(["authorize"]), "the registration carries no licenses");
+    ensure!(registration.payload["authorize"].is_object(), "the registration carries no licenses");
+    // A changed response also lacks the field `authorized`, which is outside of the signed payload.
+    run.serve_changed(registration, |response| response["ignored"] = json!(["authorize"]))?;
     let request = run.expect("authorize")?;
     ensure!(request.payload["wait"] == true, "the request does not wait");
     run.serve(request)?;

@@ -53,7 +53,7 @@ impl Holder {
     pub(super) fn obey_borrow_variable(&self, days: u64) -> Result<Vec<String>, AgentError> {
         if days == 0 {
             let notice = self.client.end_borrowing(&self.licenses)?;
-            // An older server may have given the seat to a waiter.
+            // The response to the return can deny a license, for example because it has expired.
             if !self.is_held() {
                 self.acquire_for_work()?;
             }

@@ -176,7 +176,7 @@ public final class Agent implements AutoCloseable {
         return online(() -> engine.send("authorize", borrowing(days, counts)));
     }
 
-    /** Like {@link #request}, but all borrowed licenses become ordinary ones. An older server keeps them borrowed. */
+    /** Like {@link #request}, but all borrowed licenses become ordinary ones. */
     void endBorrowing(Counts licenses) throws LicenseException, InterruptedException {
         online(() -> engine.send("authorize",
                 s -> rules.endBorrowing(s, inheritance.subtractFrom(licenses, s), store.boot())));

@@ -52,11 +52,10 @@ record Borrowing(Agent agent, Counts licenses) {
         if (known.isEmpty() && !isUncertain) return Optional.empty();
         requireServer(known.isEmpty() ? "Nothing was returned." : tags(known) + " stays borrowed.");
         agent.endBorrowing(licenses);
-        Counts kept = borrowed();
-        if (!kept.isEmpty()) {
-            // A server before release 0.7.0 needs two requests. Between them, a waiter can get the seat.
-            agent.borrow(0, licenses.filter(tag -> !kept.has(tag)).byTag());
-            agent.request(licenses, Claim.NO_WAIT);
+        Counts stillBorrowed = borrowed();
+        if (!stillBorrowed.isEmpty()) {
+            throw new LicenseException("invalid", tags(stillBorrowed) + " stays borrowed: the license server has"
+                    + " ignored the return. Ask your license administrator to upgrade it.");
         }
         return known.isEmpty() ? Optional.empty() : Optional.of(tags(known) + " is no longer borrowed.");
     }

@@ -83,7 +83,7 @@ public final class Checkout implements AutoCloseable {
         acquireForWork();
         if (borrowDays.isEmpty()) return;
         borrowing.obeyVariable(borrowDays.getAsInt());
-        // An older server may have given the returned seat to a waiter.
+        // The response to the return can deny a license, for example because it has expired.
         if (borrowDays.getAsInt() == 0 && !isHeld()) acquireForWork();
     }
 

@@ -234,7 +234,7 @@ final class Exchange {
     private static void warnOfIgnored(Answer answer) {
         List<String> ignored = answer.body().list("ignored", String.class);
         // An older server ignores these. It has no rule that needs them, or gets them in a request of their own.
-        ignored.removeAll(List.of("software_version", "release_date", "host", "machine", "end_borrowing", "authorize",
+        ignored.removeAll(List.of("software_version", "release_date", "host", "machine", "authorize",
                 "known_addresses"));
         // No server reads all fields of a request from an instance that it has removed.
         if (answer.refused("instance-unknown")) return;
