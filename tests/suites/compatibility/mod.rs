@@ -7,6 +7,7 @@ mod conversion;
 mod data;
 mod declarations;
 mod finish;
+mod killed;
 mod rust;
 mod schemas;
 mod sites;

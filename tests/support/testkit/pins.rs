@@ -4,7 +4,8 @@
 //!
 //! To pin a release, check out its commit, add it to [`RELEASES`], and run the tests of `compatibility` and
 //! `agents::pins` with `LICRAFT_WRITE_GOLDEN=1`. That makes the missing files, and never replaces one. Then delete the
-//! interfaces of the release before it.
+//! interfaces of the release before it. `tests/data/golden/make-killed.py BINARY tests/data/golden/RELEASE` makes the
+//! pin of a server that was killed under load, and must run before those tests.
 
 mod site;
 pub mod versions;
