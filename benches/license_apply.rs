@@ -30,7 +30,7 @@ fn run(state: &mut State, command: Command) -> Outcome {
 fn prepared() -> (State, Digest32) {
     let mut state = State::default();
     let administrator = User::new("admin".to_owned(), Role::SystemAdministrator, Sealed(vec![1]), false);
-    run(&mut state, Command::Initialize { server_uid: "bench".into(), administrator });
+    run(&mut state, Command::Initialize { server_uid: "bench".into(), administrator, data_version: DATA_VERSION });
     let token = add_account(&mut state, VendorId::FIRST);
     (state, token)
 }
@@ -55,7 +55,19 @@ fn add_account(state: &mut State, vendor: VendorId) -> Digest32 {
     });
     let entitlements = entitlements.collect();
     let (ca_chain, signer_cert, response) = (vec![vec![1; 600]; 3], vec![1; 600], [0; 32]);
-    run(state, Command::ActivateAccount { account, ca_chain, signer_cert, entitlements, response, signed: None });
+    run(
+        state,
+        Command::ActivateAccount {
+            account,
+            ca_chain,
+            signer_cert,
+            entitlements,
+            response,
+            signed: None,
+            proofs: Default::default(),
+            term_ends: Default::default(),
+        },
+    );
     let (hash, sealed, description) = (digest(account.0), Sealed(vec![1; 64]), String::new());
     let (expires_days, max_uses, export_controlled) = (30, 0, false);
     run(
@@ -69,6 +81,10 @@ fn add_account(state: &mut State, vendor: VendorId) -> Digest32 {
             max_uses,
             export_controlled,
             replaces: None,
+            is_for_jobs: false,
+            never_expires: false,
+            user: String::new(),
+            group: None,
         },
     );
     hash
@@ -86,6 +102,7 @@ fn register(token_hash: Digest32, n: u64) -> Command {
         certificate: IdCertificate { serial, key_hash: digest(n), not_before, not_after },
         devices: vec![],
         former_key: None,
+        first_request: None,
     }
 }
 
@@ -139,11 +156,16 @@ fn compare_vendors() {
     const INSTANCES: u64 = 160 * BATCH;
     for (vendors, accounts) in [(1_u64, 1_u64), (1, 20), (20, 20)].repeat(5) {
         let (mut state, token) = prepared();
-        run(&mut state, Command::UseDataVersion { version: DATA_VERSION });
         let mut tokens = vec![token];
         for name in (0..vendors).map(|n| n.to_string()) {
-            let add =
-                Command::SetVendor { vendor: None, root: name.clone(), name, url: String::new(), adopted: vec![] };
+            let add = Command::SetVendor {
+                vendor: None,
+                root: name.clone(),
+                name,
+                url: String::new(),
+                adopted: vec![],
+                root_hash: None,
+            };
             run(&mut state, add);
         }
         let owners: Vec<VendorId> = state.vendors().map(|vendor| vendor.id).collect();

@@ -81,7 +81,8 @@ async fn done(ledger: &dyn Ledger, command: Command) -> Result<Outcome> {
 async fn seed(ledger: &dyn Ledger) -> Result<()> {
     let sealed = || Sealed(vec![1]);
     let administrator = User::new("admin".into(), Role::SystemAdministrator, sealed(), true);
-    done(ledger, Command::Initialize { server_uid: "ab".repeat(16), administrator }).await?;
+    done(ledger, Command::Initialize { server_uid: "ab".repeat(16), administrator, data_version: DATA_VERSION })
+        .await?;
     let text = |s: &str| s.to_owned();
     let request = AccountRequest {
         name: text("bench"),
@@ -116,6 +117,8 @@ async fn seed(ledger: &dyn Ledger) -> Result<()> {
         entitlements: vec![hot],
         response: [1; 32],
         signed: None,
+        proofs: Default::default(),
+        term_ends: Default::default(),
     };
     done(ledger, activate).await?;
     let va = ledger.state().account(account).context("the account is missing")?.default_va;
@@ -128,6 +131,10 @@ async fn seed(ledger: &dyn Ledger) -> Result<()> {
         max_uses: 0,
         export_controlled: false,
         replaces: None,
+        is_for_jobs: false,
+        never_expires: false,
+        user: String::new(),
+        group: None,
     };
     done(ledger, token).await?;
     Ok(())
@@ -152,6 +159,7 @@ pub async fn register(ledger: &dyn Ledger, n: u64) -> Result<InstanceId> {
         certificate,
         devices: vec![],
         former_key: None,
+        first_request: None,
     };
     let Outcome::Registered(registered) = done(ledger, register).await? else { bail!("not registered") };
     Ok(registered.instance)

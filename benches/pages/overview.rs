@@ -88,6 +88,7 @@ fn busy_site(days: u64, rounds: u64) -> JobPool {
             message: format!("Products were denied {tag}."),
             action: "See the Denials report.".into(),
             acknowledged: None,
+            values: None,
         };
         pool.run(Command::RaiseAlert { alert });
     }

@@ -22,7 +22,6 @@ pub struct Seen {
     products: Option<CurrentCertificate>,
     browsers: Option<BrowserCertificate>,
     cluster_ca: Vec<Vec<u8>>,
-    has_cluster_trust: bool,
     /// Certificates from the cluster CA are renewed when this number changes.
     period: u64,
 }
@@ -35,7 +34,6 @@ impl Seen {
             products: products.filter(|certificate| now < certificate.not_after),
             browsers: state.browser_certificate().filter(|certificate| now < certificate.not_after).cloned(),
             cluster_ca,
-            has_cluster_trust: state.has_cluster_trust(),
             period: now.0 / CERTIFICATE_RENEWAL,
         }
     }

@@ -173,5 +173,6 @@ fn alert(node: &str, raised: Millis, verdict: &str) -> Alert {
         ),
         action: format!("On {node}: {action}"),
         acknowledged: None,
+        values: None,
     }
 }

@@ -186,7 +186,7 @@ fn a_directory_that_follows_the_state_finds_the_same_as_a_simple_search() {
         let mut rig = lively();
         steps.iter().try_for_each(|step| rig.step(step)).map_err(TestCaseError::fail)?;
         let (mut directory, mut state) = (Directory::default(), State::default());
-        for (n, (at, request)) in rig.with_newest_version().into_iter().enumerate() {
+        for (n, (at, request)) in rig.past.into_iter().enumerate() {
             state.apply(Stamp::at(Millis(at)), &request, &mut Changes::new());
             if n % pace == 0 {
                 directory.follow(&Arc::new(state.clone()));

@@ -136,11 +136,6 @@ fn describe(reply: &ServerCertificates) {
         .with("expires", expires.map_or_else(|| cell("renewed automatically"), |expires| time(expires.0)));
     put(&format!("Products get this certificate, signed by {signer}:\n"));
     print_one(Format::Table, &products);
-    if let Some(next) = &reply.pending {
-        put("\nThis certificate is pending:\n");
-        print_one(Format::Table, &Row::of(next, &[]));
-        put("Until the upgrade is finished, it needs a synchronization: `licraft sync now`.\n");
-    }
     match &reply.browsers {
         Some(imported) => {
             let expires = imported.expires.as_ref().and_then(proto::millis);

@@ -5,8 +5,8 @@ use crate::alerts::{AlertKey, AlertKind, MAX_PAST_ALERTS, is_about_clock};
 use crate::basics::{AccountId, LicenseId, MAX_LICENSES_PER_INSTANCE, TokenId, VirtualAccountId};
 use crate::demand::Demands;
 use crate::dispatch::MAX_REQUESTS;
+use crate::frozen::version_11;
 use crate::history::{MAX_AUDIT, MAX_EVENTS, Severity};
-use crate::messages::AlertPlace;
 use crate::pools::{MAX_USAGE_DAYS, UsageDay, net_loans};
 use crate::products::{MAX_REVOKED, REVOKED_BLOCK};
 use crate::secrets::Sealed;
@@ -217,14 +217,7 @@ impl State {
             let kept = self.alerts().filter(|a| a.key.kind == kind).count();
             differs(found, format_args!("alerts {kind}"), kept, failed.len());
         }
-        for place in self.alert_values.keys() {
-            let has_alert = match place {
-                AlertPlace::Open(key) => self.alerts.contains_key(key),
-                AlertPlace::Cleared(seq) => self.past_alerts.contains_key(seq),
-                AlertPlace::Notice(seq) => self.notices.contains_key(seq),
-            };
-            differs(found, format_args!("alert with the values of {place:?}"), has_alert, true);
-        }
+        found.extend(version_11::misplaced_values(self));
         let doubted = self.alerts().any(|a| is_about_clock(&a.key));
         differs(found, "alert about the clock", doubted, self.meta.clock_ahead > 0);
         for account in self.accounts() {
@@ -243,8 +236,6 @@ impl State {
         let certificate = self.server_certificate();
         let about = |source: &str, kind| self.alert(&AlertKey { kind, source: source.to_owned() }).is_some();
         let alert = |kind| about("server certificate", kind);
-        let pending = certificate.pending().is_some() && !self.has_cluster_trust();
-        differs(found, "server certificate: alert pending", alert(AlertKind::CommonNamePending), pending);
         let expiring = certificate.expiring(self.meta.expiry);
         differs(found, "server certificate: alert expiring", alert(AlertKind::CertificateExpiring), expiring);
         let expiring = self.browser_certificate().is_some_and(|certificate| certificate.expiring(self.meta.expiry));

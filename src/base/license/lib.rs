@@ -11,7 +11,8 @@
 //! - `state`, `command` and `messages` list the records, commands, events and alerts of all subjects, because each list
 //!   is one stored format.
 //! - An effect can call later subjects, because a command is atomic: removing a product also frees its seats.
-//! - `frozen` has old rules of all subjects, and each subject calls its own.
+//! - `frozen` has the last release's rules and formats of all subjects, and each subject calls its own. Anything older
+//!   is in [`former`], which no subject uses.
 //! - Three records contain a part of a later subject, and their format cannot change: an [`Account`] has its
 //!   [`SyncState`], a [`License`] its [`Shortfall`], and an [`Instance`] its seats and claims.
 //! - Accounts write their events to `history`, which asks them when they were created.
@@ -65,6 +66,7 @@ mod rotation;
 mod dispatch;
 
 mod check;
+pub mod former;
 mod frozen;
 mod previews;
 
@@ -83,9 +85,9 @@ pub use alerts::{
     MAX_NOTICES, MAX_PAST_ALERTS, MAX_RAISED_ALERTS, MAX_RECEIVERS, Notice, PastAlert, Receiver, Sent, warning,
 };
 pub use allocation::{
-    AllocationGroup, AllocationRule, Bypass, GroupMember, InstanceMachine, MAX_SEAT_RULES, MEMBERS_PER_COMMAND,
-    MemberKind, Members, NamedRule, NamedTarget, Regrouping, RuleChanges, RuleDifference, RuleKind, RuleRevision,
-    RuleTarget, RuleUse, RuleValue, SeatRule, SeatRules,
+    AllocationGroup, AllocationRule, Bypass, GroupMember, InstanceMachine, MEMBERS_PER_COMMAND, MemberKind, Members,
+    NamedRule, NamedTarget, Regrouping, RuleChanges, RuleDifference, RuleKind, RuleRevision, RuleTarget, RuleUse,
+    RuleValue, SeatRule,
 };
 pub use basics::{
     AUTHORIZATION_LIFE, AccountId, CERTIFICATE_BACKDATE, CERTIFICATE_LIFE, CERTIFICATE_SKEW, Cause, Denial, Digest32,
@@ -98,7 +100,7 @@ pub use certificates::{
     MAX_FORMER_CAS, MAX_SERVER_HOSTS, MAX_SERVER_KEYS_BEFORE, SERVER_CERTIFICATE_EXPIRING, SERVER_CERTIFICATE_RENEWAL,
     ServerCertificate, ServerKey, ServerNames, ServerRequest, SignedCertificate, WantedCertificate,
 };
-pub use command::{CaLink, Command, CommandOptions, Request, RequestId, RequestRecord, Stamp};
+pub use command::{CaLink, Command, FirstRequest, Request, RequestId, RequestRecord, Stamp};
 pub use demand::{
     DayNeed, DemandBlock, DemandEntry, DemandKind, DemandTotals, DenialOutcome, DenialReason, DenialRecord, HOURS,
     HistoryStart, Hold, HoldEnding, HoldNote, LastHold, MAX_DENIALS_PER_POOL, MAX_NEEDS, Need, NeedInputs,
@@ -112,9 +114,9 @@ pub use history::{
     is_person,
 };
 pub use messages::{
-    Address, AlertCause, AlertCauses, AlertGroup, AlertPlace, AlertText, AlertValues, AlertView, CopyEffect,
-    Credential, DenialRemedy, EventValues, Grace, GroupEntry, Host, LicenseCount, NewAlert, Note, Product, ProductUser,
-    Rule, RuleText, SeatEnding, Spelling, StoredAlertValues, Text, VirtualAccountName, token_effect, token_extension,
+    Address, AlertCause, AlertCauses, AlertGroup, AlertText, AlertValues, CopyEffect, Credential, DenialRemedy,
+    EventValues, Grace, GroupEntry, Host, LicenseCount, NewAlert, Note, Product, ProductUser, Rule, RuleText,
+    SeatEnding, Spelling, Text, VirtualAccountName, token_effect, token_extension,
 };
 pub use metering::{
     Delivery, KeptUsage, MAX_USAGE_RECORDS, REPORT_DAYS, Report, Reporter, SYNC_RECORD_BYTES, Stage, UsageRecord,
@@ -164,7 +166,7 @@ pub use tokens::{
     MAX_TOKEN_DAYS, MAX_TOKEN_USES, MAX_TOKENS_PER_VIRTUAL_ACCOUNT, MIN_TOKEN_DAYS, TOKEN_DAYS, TOKEN_USES, Token,
     TokenBinding, TokenRejection,
 };
-pub use version::DATA_VERSION;
+pub use version::{DATA_VERSION, OLDEST_DATA_VERSION};
 
 /// Only for `tests/suites/license/parts`.
 #[doc(hidden)]

@@ -279,7 +279,7 @@ impl Backup {
     }
 
     fn check(&self) -> Result<(), BackupError> {
-        let faults = self.state.check();
+        let faults = license::former::check(&self.state);
         if !faults.is_empty() {
             return Err(BackupError::Unsound(faults.join(" ")));
         }

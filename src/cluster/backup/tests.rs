@@ -14,9 +14,9 @@ fn backup() -> Backup {
     let mut state = State::default();
     let note = |n: u64| {
         let (kind, message) = ("test".into(), format!("{n} {}", "long ".repeat(90)));
-        Command::NoteEvent { event: NewEvent { severity: Severity::Minor, account: None, kind, message } }
+        Command::NoteEvent { event: NewEvent { severity: Severity::Minor, account: None, kind, message, values: None } }
     };
-    let initialize = Command::Initialize { server_uid: "00ff".into(), administrator };
+    let initialize = Command::Initialize { server_uid: "00ff".into(), administrator, data_version: DATA_VERSION };
     for (at, command) in std::iter::once(initialize).chain((0..500).map(note)).enumerate() {
         let request = Request { id: None, actor: "test".into(), command };
         state.apply(Stamp::at(Millis(at as u64)), &request, &mut Changes::new());

@@ -15,7 +15,7 @@ pub async fn commit(ledger: &dyn Ledger, actor: &str, command: Command) -> Resul
 
 /// Records an event. If this node does not lead, the event is only in its log.
 pub async fn record_event(ledger: &dyn Ledger, severity: Severity, values: EventValues) {
-    let command = values.command(severity, &ledger.state());
+    let command = values.command(severity);
     if let Err(error) = ledger.propose(random::u128(), UPKEEP, command).await {
         tracing::info!(%error, "the event is only in this log");
     }

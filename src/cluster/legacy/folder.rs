@@ -210,7 +210,7 @@ impl Data {
             Record::Alert(alert) if matches!(alert.key.kind, ClusterDegraded | WitnessLost | DiskSpace) => None,
             record => Some(record),
         }));
-        super::versioned::bring_up_to_date(&mut server.state)?;
+        license::former::convert(&mut server.state);
         if may_lack_ids {
             server.apply(Command::SkipIds { ids: RESTORED_IDS })?;
         }

@@ -1,6 +1,6 @@
 //! The door for data that is older than the last release's. Only the entry points use it: the start of a node
-//! ([`folder`]), backups ([`backup`], [`versioned`]), the start of central ([`central`]), and `audit verify --file`
-//! ([`audit`]). `docs/upgrade.md` describes the upgrade for operators.
+//! ([`folder`]), backups ([`backup`]), the start of central ([`central`]), and `audit verify --file`
+//! ([`audit`]). `docs/upgrade.md` describes the upgrade for operators. [`license::former`] has the old rules.
 //!
 //! Most of it reads licraft `37524fa`, from before data had versions, with its own copy of each format of that program.
 //! That part writes records and commands as data version 1 has them, so a new field or command needs no change here.
@@ -16,7 +16,6 @@ mod records;
 mod replay;
 mod server;
 mod snapshot;
-pub mod versioned;
 
 pub use server::Server;
 
@@ -39,11 +38,6 @@ pub enum Error {
     /// The checksums are right, so the bytes are as they were written.
     #[error("an older version of licraft has written it, and not 37524fa, which is the one that can be read ({0})")]
     OtherVersion(String),
-    #[error(
-        "entry {0} of its log has a change that only the older version can carry out; start that version once more, \
-         and stop it in order"
-    )]
-    NeedsOlder(u64),
     #[error("another licraft process uses it; stop it first")]
     InUse,
     #[error(transparent)]

@@ -2,10 +2,10 @@
 //! the few cases here. Events have today's words.
 
 use super::commands::{self, Batch};
-use super::{Error, Result, carry, damaged, decode};
+use super::{Result, carry, damaged, decode};
 use license::{
-    AccountId, AuditEntry, BatchAuth, Changes, Command, Digest32, MAX_AUDIT, Millis, NewEvent, Outcome,
-    RESERVED_ACTORS, Reason, Record, Request, RequestId, Seal, Sealing, SealingKeyId, Severity, Stamp, State, Udi,
+    AccountId, AuditEntry, BatchAuth, Changes, Command, MAX_AUDIT, Millis, NewEvent, RESERVED_ACTORS, Record, Request,
+    RequestId, Seal, Sealing, SealingKeyId, Severity, Stamp, State, Udi, former,
 };
 use pki::seal::Sealer;
 
@@ -50,14 +50,42 @@ impl Replay {
         let stamp = Stamp { at: Millis(at), wall: Millis(wall) };
         for commands::Request { id, actor, command } in requests {
             let command = self.translate(command, &actor, self.state.now().max(stamp.at))?;
-            let request = Request { id: RequestId::own(id), actor, command };
-            let outcome = self.state.apply(stamp, &request, &mut Changes::new());
-            let claimed = matches!(outcome, Outcome::Refused(refusal) if refusal.reason == Reason::DeviceRegistered);
-            if claimed || has_reserved_name(&request.command) {
-                return Err(Error::NeedsOlder(index));
-            }
+            self.apply_with_any_name(stamp, Request { id: RequestId::own(id), actor, command });
         }
         Ok(())
+    }
+
+    /// A name that is reserved today has a substitute during its command.
+    fn apply_with_any_name(&mut self, stamp: Stamp, mut request: Request) {
+        let names = reserved_names(&mut request.command);
+        let names = Vec::from_iter(names.into_iter().map(|name| std::mem::replace(name, substitute(name))));
+        names.iter().for_each(|name| self.rename(name, &substitute(name)));
+        former::apply(&mut self.state, stamp, &request, &mut Changes::new());
+        names.iter().for_each(|name| self.rename(&substitute(name), name));
+    }
+
+    fn rename(&mut self, from: &str, to: &str) {
+        self.edit_records(|record| {
+            let names = match record {
+                Record::User(user) => vec![&mut user.name],
+                Record::Session(session) => vec![&mut session.user],
+                Record::AdminIdentity(identity) => vec![&mut identity.name],
+                Record::VirtualAccount(va) => vec![&mut va.name],
+                Record::Account(account) => {
+                    vec![&mut account.name, &mut account.smart_account, &mut account.virtual_account]
+                }
+                Record::Alert(alert) => vec![&mut alert.key.source],
+                _ => Vec::new(),
+            };
+            names.into_iter().filter(|name| *name == from).for_each(|name| to.clone_into(name));
+        });
+    }
+
+    fn edit_records(&mut self, edit: impl Fn(&mut Record)) {
+        self.state = state_of(self.state.records().map(|(_, mut record)| {
+            edit(&mut record);
+            record
+        }));
     }
 
     pub fn records(&self) -> impl Iterator<Item = Record> {
@@ -71,7 +99,13 @@ impl Replay {
     fn translate(&mut self, command: commands::Command, actor: &str, now: Millis) -> Result<Command> {
         use commands::Command::{BeginResealing, CertifyAccount, EndResealing, WantAccountCertificate};
         let event = |account, kind: &str, message: &str| Command::NoteEvent {
-            event: NewEvent { severity: Severity::Informational, account, kind: kind.into(), message: message.into() },
+            event: NewEvent {
+                severity: Severity::Informational,
+                account,
+                kind: kind.into(),
+                message: message.into(),
+                values: None,
+            },
         };
         Ok(match command {
             BeginResealing { key, previous }
@@ -86,14 +120,13 @@ impl Replay {
                 event(None, "sealing-key", "Everything is sealed under the new sealing key; the old one is forgotten.")
             }
             CertifyAccount { account: id, ca_chain, signer_cert } => {
-                self.state = state_of(self.state.records().map(|(_, mut record)| {
-                    if let Record::Account(account) = &mut record
+                self.edit_records(|record| {
+                    if let Record::Account(account) = record
                         && let Some(keys) = account.keys.as_mut().filter(|_| account.id.0 == id)
                     {
                         (keys.ca_chain, keys.signer_cert) = (ca_chain.clone(), signer_cert.clone());
                     }
-                    record
-                }));
+                });
                 event(Some(AccountId(id)), "account-certified", "The account has new certificates.")
             }
             // The first two were repeated or refused. Every account asks for a certificate after the conversion.
@@ -123,7 +156,7 @@ impl Replay {
 
     /// In that program, a registration replaced the instance of its device without a proof, and a token without uses
     /// left let no product come back.
-    fn register_as_then(&self, mut command: Command, now: Millis) -> Command {
+    fn register_as_then(&mut self, mut command: Command, now: Millis) -> Command {
         let Command::Register { token_hash, udi, certificate, devices, former_key, .. } = &mut command else {
             return command;
         };
@@ -137,28 +170,95 @@ impl Replay {
             return Command::PassTime;
         }
         let holders = std::iter::once(&*udi).chain(devices.iter().map(|device| &*device.udi)).filter_map(holder);
-        *former_key =
-            holders.map(|holder| holder.certificate.key_hash).find(|key: &Digest32| *key != certificate.key_hash);
+        let replaced = Vec::from_iter(holders.filter(|holder| holder.certificate.key_hash != certificate.key_hash));
+        *former_key = replaced.first().map(|holder| holder.certificate.key_hash);
+        // A registration proves one former key, so the other instances that it is about to replace get that key.
+        let others = Vec::from_iter(replaced.iter().skip(1).map(|holder| holder.id));
+        if let Some(key) = *former_key
+            && !others.is_empty()
+        {
+            self.edit_records(|record| {
+                if let Record::Instance(instance) = record
+                    && others.contains(&instance.id)
+                {
+                    instance.certificate.key_hash = key;
+                }
+            });
+        }
         command
     }
 }
 
-/// Whether the command has a name that was allowed then, and is refused now.
-fn has_reserved_name(command: &Command) -> bool {
-    let dots = |name: &str| matches!(name, "." | "..");
-    match command {
+/// The names in a command that were allowed then, and are refused now.
+fn reserved_names(command: &mut Command) -> Vec<&mut String> {
+    let (mut names, reserved): (_, &[&str]) = match command {
         Command::Initialize { administrator: license::User { name, .. }, .. }
         | Command::CreateUser { user: license::User { name, .. } }
         | Command::ChangeUser { name, .. }
-        | Command::CreateAdminIdentity { name, .. } => dots(name) || RESERVED_ACTORS.contains(&name.as_str()),
-        Command::CreateVirtualAccount { name, .. } | Command::RenameVirtualAccount { name, .. } => dots(name),
-        Command::RequestAccount(asked) => {
-            dots(&asked.name) || dots(&asked.smart_account) || dots(&asked.virtual_account)
+        | Command::CreateAdminIdentity { name, .. } => (vec![name], &RESERVED_ACTORS),
+        Command::CreateVirtualAccount { name, .. } | Command::RenameVirtualAccount { name, .. } => (vec![name], &[]),
+        Command::RequestAccount(request) => {
+            (vec![&mut request.name, &mut request.smart_account, &mut request.virtual_account], &[])
         }
-        _ => false,
-    }
+        _ => (Vec::new(), &[]),
+    };
+    names.retain(|name| matches!(name.as_str(), "." | "..") || reserved.contains(&name.as_str()));
+    names
+}
+
+fn substitute(name: &str) -> String {
+    format!("{name} (reserved)")
 }
 
 pub fn state_of(records: impl IntoIterator<Item = Record>) -> State {
     State::from_records(records.into_iter().map(|record| (record.key(), record)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use fixtures::rig::{self, Rig};
+
+    fn run(replay: &mut Replay, command: Command) {
+        let now = replay.state.now();
+        let command = replay.register_as_then(command, now);
+        replay.apply_with_any_name(Stamp::at(now), Request { id: None, actor: "ann".into(), command });
+        assert_eq!(former::check(&replay.state), [""; 0]);
+    }
+
+    fn replay_after(rig: &Rig) -> Replay {
+        Replay::new(rig.state.records().map(|(_, record)| record).collect(), Sealer::generate())
+    }
+
+    #[test]
+    fn names_that_are_reserved_today_are_kept() {
+        let mut rig = Rig::initialized();
+        let account = rig.active_account("Site", Vec::new());
+        let mut replay = replay_after(&rig);
+        let name = RESERVED_ACTORS[0];
+        run(&mut replay, Command::CreateUser { user: rig::user(name) });
+        run(&mut replay, Command::ChangeUser { name: name.into(), change: license::UserChange::Disabled(true) });
+        run(&mut replay, Command::CreateVirtualAccount { account, name: "..".into() });
+        assert!(replay.state.user(name).is_some_and(|user| user.disabled));
+        assert!(replay.state.virtual_accounts(account).any(|va| va.name == ".."));
+    }
+
+    #[test]
+    fn a_registration_replaces_the_instances_of_all_its_devices() {
+        let mut rig = Rig::initialized();
+        let account = rig.active_account("Site", Vec::new());
+        let va = rig.state.account(account).expect("it was just made").default_va;
+        rig.run(rig::create_token(va, [1; 32], 30, 0, false));
+        let mut replay = replay_after(&rig);
+        for device in [1, 2] {
+            run(&mut replay, rig::register([1; 32], device, rig.certificate(device)));
+        }
+        let mut cluster = rig::register([1; 32], 1, rig.certificate(3));
+        if let Command::Register { devices, .. } = &mut cluster {
+            devices.push(license::Device { udi: Udi::new("PI-SOFTWARE", "SN2").into(), host_name: None });
+        }
+        run(&mut replay, cluster);
+        let devices = Vec::from_iter(replay.state.instances(None).map(|instance| instance.udis().count()));
+        assert_eq!(devices, [2]);
+    }
 }

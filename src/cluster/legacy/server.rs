@@ -2,7 +2,7 @@
 
 use super::replay::state_of;
 use super::{Result, VERSION, damaged};
-use license::{AccountKeys, Command, NewEvent, Record, ServerCertificate, Severity, State, User};
+use license::{AccountKeys, Command, NewEvent, Outcome, Record, ServerCertificate, Severity, State, User, former};
 use pki::ca::Authority;
 use pki::jws::{Algorithm, SigningKey};
 use pki::seal::Sealer;
@@ -61,7 +61,7 @@ impl Server {
     }
 
     fn check(&self) -> Result<()> {
-        let faults = self.state.check();
+        let faults = former::check(&self.state);
         if !faults.is_empty() {
             return Err(damaged(faults.join(" ")));
         }
@@ -80,11 +80,15 @@ impl Server {
             "The data of {VERSION} was converted. Upgrade central too, and synchronize each account: new products can \
              register after that. Pair standbys and witnesses again."
         );
-        let event = NewEvent { severity: Severity::Minor, account: None, kind: "upgraded".into(), message };
+        let event =
+            NewEvent { severity: Severity::Minor, account: None, kind: "upgraded".into(), message, values: None };
         self.apply(Command::NoteEvent { event })
     }
 
     pub(crate) fn apply(&mut self, command: Command) -> Result<()> {
-        super::versioned::apply(&mut self.state, command)
+        match former::apply_at_once(&mut self.state, command) {
+            Outcome::Refused(refusal) => Err(damaged(refusal.message)),
+            _ => Ok(()),
+        }
     }
 }

@@ -43,12 +43,12 @@ pub fn on_behalf<T>(message: T, actor: &str) -> Request<T> {
 
 /// The event that says who has asked for an operation of the cluster.
 #[must_use]
-pub fn operation_event(state: &license::State, actor: &str, what: &str) -> license::Command {
+pub fn operation_event(actor: &str, what: &str) -> license::Command {
     let values = license::EventValues::OperationRequested {
         administrator: license::Text::new(actor),
         operation: license::Text::new(what),
     };
-    values.command(license::Severity::Informational, state)
+    values.command(license::Severity::Informational)
 }
 
 /// A stop, for [`operation_event`].

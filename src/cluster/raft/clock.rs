@@ -147,7 +147,7 @@ impl Stamper {
         let doubted = state.meta().clock_ahead > 0;
         let Ok(stamp) = self.stamp(state) else { return false };
         let has_recovered = state.now() < stamp.at && state.seat_recovery_end() == Some(stamp.at);
-        let is_behind = state.has_confirmed_time() && stamp.wall.plus(CLOCK_JUMP) < stamp.at;
+        let is_behind = state.is_upgraded() && stamp.wall.plus(CLOCK_JUMP) < stamp.at;
         has_recovered
             || (stamp.wall > state.time_of(stamp).plus(CLOCK_JUMP)) != doubted
             || is_behind != (state.meta().clock_behind > 0)

@@ -419,10 +419,11 @@ pub(super) struct ProposerLedger(pub Arc<Proposer>);
 
 #[async_trait::async_trait]
 impl Ledger for ProposerLedger {
-    async fn submit(&self, request: Request) -> Reply {
-        if let Err(refusal) = self.state().knows(&request.command) {
-            return Ok(Outcome::Refused(refusal));
-        }
+    async fn submit(&self, mut request: Request) -> Reply {
+        request.command = match self.state().for_log(request.command) {
+            Ok(command) => command,
+            Err(refusal) => return Ok(Outcome::Refused(refusal)),
+        };
         let outcome = self.0.admit(request)?;
         self.0.gather().await;
         match tokio::time::timeout(PROPOSE_TIMEOUT, outcome).await {

@@ -115,11 +115,6 @@ impl Raft for Service {
         Ok(Response::new(Box::pin(replies.map(|r| r.map(wire::appended_to_pb).map_err(wire::error_to_status)))))
     }
 
-    async fn append(&self, request: Request<pb::AppendRequest>) -> Result<Response<pb::AppendReply>, Status> {
-        let from = self.caller(&request)?;
-        append(self.inbound.clone(), from, request.into_inner()).await.map(Response::new).map_err(wire::error_to_status)
-    }
-
     async fn vote(&self, request: Request<pb::VoteRequest>) -> Result<Response<pb::VoteReply>, Status> {
         let from = self.caller(&request)?;
         let ballot = wire::ballot_from_pb(request.into_inner()).map_err(wire::error_to_status)?;
@@ -173,11 +168,6 @@ impl Raft for Service {
         let meta = codec::encode(&meta).map_err(|e| Status::internal(e.to_string()))?;
         let head = pb::SnapshotHead { vote: None, meta: meta.into() };
         Ok(Response::new(Box::pin(snapshot_parts(head, data).map(Ok))))
-    }
-
-    async fn status(&self, request: Request<pb::StatusRequest>) -> Result<Response<pb::StatusReply>, Status> {
-        self.caller(&request)?;
-        Ok(Response::new(wire::report_to_pb(self.inbound.report())))
     }
 }
 

@@ -3,26 +3,24 @@
 use super::dir;
 use super::error::StoreError;
 use super::open::{Store, StoreOptions};
-use license::State;
+use license::{State, former};
 use openraft::storage::{RaftLogReader, RaftLogStorage};
 use std::io;
 use std::path::Path;
-
-/// The data format version of the last release. A node runs with no older data, but converts it first.
-pub const OLDEST_DATA_VERSION: u64 = 11;
 
 const FILE: &str = "BASE_VERSION";
 /// So many entries are in memory at a time.
 const READ_ENTRIES: u64 = 256;
 
-/// Data that is older than [`OLDEST_DATA_VERSION`], after the last entry of its log.
+/// Data that only the rules of an older release lead to, after the last entry of its log.
 pub struct OlderState {
     pub state: State,
     pub index: u64,
 }
 
 impl Store {
-    /// The version at which the log in `dir` begins. `None` if an older release has written the store.
+    /// The version at which the log in `dir` begins. `None` if an older release has written the store, and 0 if a cluster
+    /// has sent data that is too old.
     pub fn base_version(dir: &Path) -> Result<Option<u64>, StoreError> {
         let path = dir.join(FILE);
         match std::fs::read_to_string(&path) {
@@ -37,8 +35,9 @@ impl Store {
         dir::replace_file(&dir.join(FILE), format!("{version}\n").as_bytes())
     }
 
-    /// Reads the store in `dir` if its data is too old to run with. The state includes the entries that are not known to
-    /// be committed, because they may have been acknowledged. The store's own state does not advance.
+    /// Reads the store in `dir` if its data, or a part of the log that it must replay, is too old to run with. The state
+    /// includes the entries that are not known to be committed, because they may have been acknowledged. The store's
+    /// own state does not advance.
     pub async fn read_older(dir: &Path, options: StoreOptions) -> io::Result<Option<OlderState>> {
         let root = dir.to_owned();
         let (mut log, mut machine, handle) = tokio::task::spawn_blocking(move || Self::open(&root, options)).await??;
@@ -47,7 +46,7 @@ impl Store {
             let mut next = applied.map_or(0, |applied| applied.index + 1);
             let end = log.get_log_state().await?.last_log_id.map_or(0, |last| last.index + 1);
             let mut reader = log.get_log_reader().await;
-            while next < end && state.data_version() < OLDEST_DATA_VERSION {
+            while next < end && (former::is_older(&state) || machine.has_older_data()) {
                 let entries = reader.try_get_log_entries(next..end.min(next + READ_ENTRIES)).await?;
                 if entries.is_empty() {
                     return Err(io::Error::other(format!("the log lacks entry {next}")));
@@ -55,8 +54,9 @@ impl Store {
                 next += entries.len() as u64;
                 state = machine.preview(entries)?.into();
             }
-            let is_older = state.data_version() < OLDEST_DATA_VERSION;
-            Ok(is_older.then(|| OlderState { state: State::clone(&state), index: next.saturating_sub(1) }))
+            Ok(machine
+                .has_older_data()
+                .then(|| OlderState { state: State::clone(&state), index: next.saturating_sub(1) }))
         };
         let older = read.await;
         tokio::task::spawn_blocking(move || handle.close()).await?;

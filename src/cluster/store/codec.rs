@@ -28,6 +28,11 @@ pub enum CodecError {
              use the newer version on this node"
     )]
     Newer { what: &'static str },
+    #[error(
+        "the cluster has sent data from before the previous release, which a node of this version cannot follow; \
+         start this node again, and follow `licraft ha status`"
+    )]
+    Older,
     #[error("{what} is {len} bytes long, at most {max} are allowed")]
     TooLong { what: &'static str, len: usize, max: usize },
     #[error("{what} is cut short")]

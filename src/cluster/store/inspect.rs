@@ -56,7 +56,7 @@ fn image(root: &Path) -> Result<Option<ImageReport>, Box<dyn std::error::Error>>
     copy_tree(root, copy.path())?;
     let Some((image, position, state)) = Image::open(copy.path(), 1 << 20)? else { return Ok(None) };
     image.close();
-    Ok(Some(ImageReport { position, faults: state.check() }))
+    Ok(Some(ImageReport { position, faults: license::former::check(&state) }))
 }
 
 fn copy_tree(from: &Path, to: &Path) -> std::io::Result<()> {

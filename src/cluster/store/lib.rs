@@ -21,7 +21,7 @@ mod types;
 
 #[cfg(any(test, feature = "testing"))]
 pub use alone::store_of_voters;
-pub use base::{OLDEST_DATA_VERSION, OlderState};
+pub use base::OlderState;
 pub use codec::{Batch, CodecError, Epoch};
 pub use error::StoreError;
 pub use health::StoreHealth;

@@ -6,17 +6,19 @@ use super::image::Position;
 use super::imager::{Order, Pending};
 use super::log::LogStore;
 use super::metrics::StoreMetrics;
+use super::open::Store;
 use super::snapshot::{SnapshotFile, Snapshots, state_digest};
 use super::types::{Entry, Envelope, LeaderId, LogId, Outcomes, SnapshotMeta, StoredMembership, TypeConfig};
 use arc_swap::ArcSwap;
 use futures::future::BoxFuture;
 use futures::{Stream, TryStreamExt};
-use license::{BatchAuth, Changes, Command, State};
+use license::{BatchAuth, Changes, Command, State, former};
 use openraft::storage::{ApplyResponder, EntryResponder, RaftSnapshotBuilder, RaftStateMachine, Snapshot};
 use openraft::{EntryPayload, OptionalSend};
 use parking_lot::Mutex;
 use std::collections::VecDeque;
 use std::io;
+use std::path::PathBuf;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::mpsc::Sender;
 use std::sync::{Arc, OnceLock};
@@ -51,6 +53,7 @@ pub type FetchSnapshot =
 
 /// The data that the machine shares with readers, the image thread and snapshot builders.
 pub(super) struct Shared {
+    pub root: PathBuf,
     pub published: ArcSwap<State>,
     /// See [`super::StoreHandle::own_changes`]. `None` before the first call.
     pub own_changes: Mutex<Option<(Arc<State>, Arc<State>)>>,
@@ -68,6 +71,16 @@ pub(super) struct Shared {
     pub image_limits: (usize, usize),
 }
 
+impl Shared {
+    /// The error for data that is too old. Its mark makes the next start wait for an operator instead of failing again.
+    fn refuse_older(&self) -> io::Error {
+        match Store::set_base_version(&self.root, 0) {
+            Ok(()) => CodecError::Older.into(),
+            Err(error) => error.into(),
+        }
+    }
+}
+
 /// The state machine for openraft. There is only one. Readers use [`super::StoreHandle`].
 pub struct Machine {
     state: State,
@@ -77,6 +90,8 @@ pub struct Machine {
     auth: Option<Arc<dyn BatchAuth>>,
     /// Whether this process has proposed the entries that are not published yet.
     own: bool,
+    /// Whether the state is too old to run with, or was so before an entry that this machine has applied.
+    has_older_data: bool,
     shared: Arc<Shared>,
 }
 
@@ -84,7 +99,12 @@ type Answer = (ApplyResponder<TypeConfig>, Outcomes);
 
 impl Machine {
     pub(super) fn new(state: State, position: Position, auth: Option<Arc<dyn BatchAuth>>, shared: Arc<Shared>) -> Self {
-        Self { state, position, changes: Changes::new(), commands: 0, auth, own: false, shared }
+        let has_older_data = is_too_old(&state);
+        Self { state, position, changes: Changes::new(), commands: 0, auth, own: false, has_older_data, shared }
+    }
+
+    pub(super) const fn has_older_data(&self) -> bool {
+        self.has_older_data
     }
 
     /// Applies one entry. After an error, the machine cannot be used. An unknown entry must never be skipped, because
@@ -109,7 +129,8 @@ impl Machine {
                     // Nodes compare their digests by index. So all marks of an entry get the state at the first one.
                     let mut marked = None;
                     for request in &batch.requests {
-                        let outcome = self.state.apply(batch.stamp, request, &mut self.changes);
+                        let outcome = former::apply(&mut self.state, batch.stamp, request, &mut self.changes);
+                        self.has_older_data |= is_too_old(&self.state);
                         // Without a caller it is dropped at once, so that the next one uses the same memory.
                         outcomes.extend(self.own.then_some(outcome));
                         if let Command::DigestMark { nonce } = request.command {
@@ -241,6 +262,9 @@ impl Machine {
             }
             let id = entry.log_id;
             let outcomes = self.entry(entry).map_err(|error| io::Error::other(format!("entry {id}: {error}")))?;
+            if self.has_older_data {
+                return Err(self.shared.refuse_older());
+            }
             answers.extend(responder.map(|responder| (responder, outcomes)));
             count += 1;
             if count == GROUP_ENTRIES {
@@ -262,6 +286,9 @@ impl Machine {
             if found != meta {
                 let why = format!("the snapshot sent as {meta} is one of {found}");
                 return Err(io::Error::new(io::ErrorKind::InvalidData, why));
+            }
+            if is_too_old(&state) {
+                return Err(shared.refuse_older());
             }
             // The snapshot must be durable before the image. After a crash in between, it is installed again.
             shared.snapshots.install(&meta, &snapshot)?;
@@ -285,6 +312,12 @@ impl Machine {
         self.publish(&mut Vec::new());
         Ok(())
     }
+}
+
+/// A replay of older entries does not give the bytes that the other replicas have, so only a conversion may do it. The
+/// last release begins its log with a few such entries, before it has members, and these are exact.
+fn is_too_old(state: &State) -> bool {
+    former::is_older(state) && state.members().next().is_some()
 }
 
 pub(super) fn has_unknown_key(entry: &Entry, auth: &dyn BatchAuth) -> bool {
@@ -422,6 +455,7 @@ mod tests {
                     account: None,
                     kind: "test".into(),
                     message: "text".into(),
+                    values: None,
                 },
             };
             let batch = Batch {

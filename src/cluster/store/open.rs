@@ -145,6 +145,7 @@ impl Store {
         let image_thread = health.spawn("image", move || imager.run());
         let image_thread = image_thread.map_err(StoreError::io("start the image thread of", dir.root()))?;
         let shared = Arc::new(Shared {
+            root: dir.root().to_owned(),
             published: ArcSwap::new(published),
             own_changes: Mutex::default(),
             applied: watch::channel(position.applied).0,

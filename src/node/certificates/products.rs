@@ -119,8 +119,7 @@ impl ClusterTrust<'_> {
 fn needed_names(config: &Config, state: &State) -> Vec<String> {
     let settings = state.settings();
     let mut names = if has_shared_address(settings) { settings.shared_hosts() } else { vec![config.public_address()] };
-    let waits_for_central = !state.has_cluster_trust() && !state.server_certificate().is_last();
-    if !waits_for_central && !settings.host_common_name.is_empty() {
+    if !settings.host_common_name.is_empty() {
         names.push(settings.host_common_name.clone());
     }
     names

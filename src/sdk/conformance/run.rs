@@ -10,7 +10,7 @@ use pki::ca::{Authority, Leaf, Purpose, csr, fingerprint};
 use pki::jws::{Algorithm, Header, Jws, SigningKey};
 use pki::tls::{Identity, ServerTls};
 use rustix::process::{Pid, Signal, kill_process_group};
-use serde_json::{Value, json};
+use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{BufRead, BufReader, Write};
 use std::os::unix::process::CommandExt;
@@ -419,8 +419,7 @@ impl Run {
         let old_number = ["stale-request", "request-mismatch"].contains(&code) && !self.restored;
         ensure!(!malformed && !old_number, "the server says {code}: {}", answer["detail"]);
         // The server does not read all fields of a request from an instance that it has removed.
-        let is_older = !self.server.state().has_first_requests() && answer["ignored"] == json!(["authorize"]);
-        let knows_all = answer["ignored"].is_null() || code == "instance-unknown" || is_older;
+        let knows_all = answer["ignored"].is_null() || code == "instance-unknown";
         ensure!(knows_all, "the server does not know the members {}", answer["ignored"]);
         Ok(reply)
     }

@@ -5,9 +5,8 @@ use agent::message::{ANSWER_TYP, PATHS, Proofs, SignedAnswer, thumbprint};
 use anyhow::{Context, Result, bail, ensure};
 use ledger::{Ledger, MemoryLedger};
 use license::{
-    AccountId, AccountKeys, AccountRequest, Billing, CaLink, ClusterCa, Command, CommandOptions, Entitlement,
-    MAX_FORMER_CAS, Member, Meter, Millis, Outcome, OverUse, Policy, Resealed, Role, ServerCertificate, State, Term,
-    Token, User,
+    AccountId, AccountKeys, AccountRequest, Billing, CaLink, ClusterCa, Command, Entitlement, MAX_FORMER_CAS, Member,
+    Meter, Millis, Outcome, OverUse, Policy, Resealed, Role, ServerCertificate, State, Term, Token, User,
 };
 use pki::PkiError;
 use pki::ca::{Authority, Leaf, Purpose, csr};
@@ -166,16 +165,13 @@ pub struct Server {
 impl Server {
     /// A server with one account and its [`TOKEN`].
     pub fn new() -> Result<Self> {
-        Self::with_data_version(license::DATA_VERSION)
-    }
-
-    /// The same, but it knows only what a release with this data format version knows.
-    pub(crate) fn with_data_version(version: u64) -> Result<Self> {
         let (memory, sealer, now) = (MemoryLedger::new(Arc::new(machine::now), ()), Sealer::generate(), machine::now());
         let password = sealer.seal(User::PASSWORD_CONTEXT, b"no password has this hash");
         let administrator = User::new("admin".into(), Role::SystemAdministrator, password, false);
-        must(&memory, Command::Initialize { server_uid: "00".repeat(16), administrator })?;
-        must(&memory, Command::UseDataVersion { version })?;
+        must(
+            &memory,
+            Command::Initialize { server_uid: "00".repeat(16), administrator, data_version: license::DATA_VERSION },
+        )?;
         let request = AccountRequest {
             name: "TEST".into(),
             smart_account: "Customer".into(),
@@ -194,6 +190,7 @@ impl Server {
             signer_cert: Vec::new(),
         };
         must(&memory, Command::ApproveAccount { account, keys })?;
+        let Proofs { chain, licenses } = signer.proofs.clone();
         let activate = Command::ActivateAccount {
             account,
             ca_chain: signer.chain[1..].into(),
@@ -201,12 +198,12 @@ impl Server {
             entitlements: entitlements(),
             response: [0; 32],
             signed: None,
+            proofs: license::Proofs { chain, licenses },
+            term_ends: Default::default(),
         };
-        let Proofs { chain, licenses } = signer.proofs.clone();
-        let proven = CommandOptions { proofs: license::Proofs { chain, licenses }, ..CommandOptions::default() };
-        must(&memory, memory.state().command_with(activate, proven))?;
+        must(&memory, activate)?;
         let va = memory.state().account(account).context("no account")?.default_va;
-        let token = |text: &str| Command::CreateToken {
+        let token = |text: &str, is_for_jobs| Command::CreateToken {
             va,
             hash: product::token_hash(text),
             sealed: sealer.seal(Token::CONTEXT, text.as_bytes()),
@@ -215,12 +212,15 @@ impl Server {
             max_uses: 0,
             export_controlled: false,
             replaces: None,
+            is_for_jobs,
+            never_expires: false,
+            user: String::new(),
+            group: None,
         };
-        must(&memory, token(TOKEN))?;
-        let for_jobs = CommandOptions { is_for_jobs: true, ..CommandOptions::default() };
-        must(&memory, memory.state().command_with(token(JOB_TOKEN), for_jobs))?;
+        must(&memory, token(TOKEN, false))?;
+        must(&memory, token(JOB_TOKEN, true))?;
         let marked_token = agent::marked_token(root.cert_der(), &"m".repeat(43));
-        must(&memory, token(&marked_token))?;
+        must(&memory, token(&marked_token, false))?;
 
         let clock = memory.clone();
         let context = ProductContext {
@@ -264,11 +264,18 @@ impl Server {
             bridges: Vec::new(),
             key: sealer.seal(ServerCertificate::CA_KEY_CONTEXT, ca.key_pkcs8()),
         };
-        let begin = Command::BeginResealing { key, previous, cluster_ca, server_key: None, node_keys: BTreeMap::new() };
-        let former = former.cert_der().into();
-        let options =
-            CommandOptions { ca_link: Some(CaLink { former, link: link.clone() }), ..CommandOptions::default() };
-        must(&self.memory, self.memory.state().command_with(begin, options))?;
+        let ca_link = Some(CaLink { former: former.cert_der().into(), link: link.clone() });
+        must(
+            &self.memory,
+            Command::BeginResealing {
+                key,
+                previous,
+                cluster_ca,
+                server_key: None,
+                node_keys: BTreeMap::new(),
+                ca_link,
+            },
+        )?;
 
         let mut secrets = Vec::new();
         for (place, old) in self.state().sealed_before() {

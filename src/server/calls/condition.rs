@@ -1,6 +1,6 @@
 //! Changes that are made only if the record has not changed in the meantime.
 
-use license::{Command, CommandOptions, RecordKey, Refusal, State};
+use license::{Command, RecordKey, Refusal, State};
 use net::{AdminError, Kind};
 use std::sync::Arc;
 
@@ -13,11 +13,8 @@ impl Expected {
     /// Makes a command that is carried out only if `thing` is as expected.
     pub fn condition(&self, thing: &RecordKey, command: Command) -> Result<Command, AdminError> {
         let state = self.0.as_ref().ok_or_else(Refusal::changed)?;
-        let options = CommandOptions {
-            expected: vec![state.record(thing).ok_or_else(Refusal::changed)?],
-            ..CommandOptions::default()
-        };
-        Ok(state.command_with(command, options))
+        let record = state.record(thing).ok_or_else(Refusal::changed)?;
+        Ok(Command::IfUnchanged { record: record.into(), command: command.into() })
     }
 
     /// The error for a call with a condition if the call does not support one.

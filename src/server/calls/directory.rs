@@ -96,11 +96,8 @@ impl Service {
         self.admit(&person, Directory::OpenId, &self.to_store(kept)).await
     }
 
-    fn to_store(&self, mut kept: Kept) -> Zeroizing<String> {
-        let state = self.state();
-        // An older program would take the rest for a part of the token.
-        kept.last.take_if(|_| !state.has_long_secrets());
-        to_store(kept, state.settings())
+    fn to_store(&self, kept: Kept) -> Zeroizing<String> {
+        to_store(kept, self.state().settings())
     }
 
     /// Creates or updates the user of this person.

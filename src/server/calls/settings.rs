@@ -134,9 +134,6 @@ pub(crate) fn set(setting: &Setting, settings: &mut Settings, text: &str, state:
     match setting.key {
         "vip" => return Err("change the virtual IP with `licraft ha deploy`".into()),
         Settings::NAMES => return Err("change the names with `licraft ha deploy`".into()),
-        FailoverTiming::SETTING if state.data_version() < 3 && !text.is_empty() && text != setting.default => {
-            return Err("it must be fast until the upgrade is finished with `licraft ha upgrade --finish`".into());
-        }
         PairMode::TIEBREAKER_SETTING if !text.is_empty() && text.parse::<IpAddr>().is_err() => {
             return Err("it must be an IP address, as in 10.0.0.1".into());
         }

@@ -19,11 +19,7 @@ pub(crate) fn check(state: &State, command: &Command) -> Result<(), AdminError> 
             distinct("virtual account", name, all.filter(|one| one.id != *va).map(|one| &one.name))
         }
         // The state itself refuses these.
-        Command::CreateUser { user }
-            if state.data_version() >= 2 && state.users().any(|one| one.name.eq_ignore_ascii_case(&user.name)) =>
-        {
-            Ok(())
-        }
+        Command::CreateUser { user } if state.users().any(|one| one.name.eq_ignore_ascii_case(&user.name)) => Ok(()),
         Command::CreateUser { user } => distinct("user", &user.name, state.users().map(|one| &one.name)),
         Command::CreateAdminIdentity { name, .. } => {
             let live = state.admin_identities().filter(|one| one.live(state.now()));

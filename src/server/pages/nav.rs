@@ -124,7 +124,7 @@ pub fn groups(state: &State, viewer: &Viewer, here: &str) -> Vec<(&'static str, 
     let first_tab = |path: &str| siblings(state, viewer, path).first().map(|first| first.0);
     let here = first_tab(here).unwrap_or(here);
     let rights = viewer.user.rights();
-    let causes = state.alert_groups(|alert| rights.sees_view(alert, state));
+    let causes = state.alert_groups(|alert| rights.sees_alert(alert, state));
     let alerts = causes.iter().filter(|group| !group.is_acknowledged()).count();
     let links = |group| -> Vec<_> {
         let shown = entries(state, viewer).filter(|entry| entry.group == group && !entry.icon.is_empty());

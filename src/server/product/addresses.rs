@@ -82,8 +82,7 @@ impl Service {
         directory.addresses = state.product_addresses(endpoint.port);
         // A product turns to this list when this node has failed, so the others come first.
         directory.addresses.sort_by_key(|address| is_of_node(state, &endpoint.host, endpoint.port, address));
-        // Until the upgrade is finished, a node may become active that sends none.
-        directory.generation = state.has_product_addresses().then(|| state.generation().0);
+        directory.generation = Some(state.generation().0);
         directory.cluster = Some(format!("{:x}", state.meta().incarnation >> RESTORE_MARK_SHIFT));
         directory
     }
@@ -106,7 +105,7 @@ impl Service {
     pub(super) fn note_arrival(&self, id: InstanceId, learns: bool, arrival: Arrival<'_>) {
         let Some(endpoint) = self.endpoint.as_ref() else { return };
         let state = self.context.ledger.state();
-        if state.has_address_notes() && state.instance(id).is_some_and(|instance| instance.ephemeral) {
+        if state.is_upgraded() && state.instance(id).is_some_and(|instance| instance.ephemeral) {
             return;
         }
         let known = state.used_hosts(id);
@@ -118,7 +117,7 @@ impl Service {
         }
         let host = arrival.host(&state, endpoint);
         // A standalone server records it too: the first failover can come before the product's next contact.
-        if !known.contains(&host) && state.has_product_addresses() {
+        if !known.contains(&host) {
             self.leases.sightings.note(id, Some(host));
         }
     }
@@ -127,7 +126,7 @@ impl Service {
     pub(super) fn note_borrower(&self, id: InstanceId) {
         let state = self.context.ledger.state();
         let is_online = self.endpoint.is_some() && self.upload.is_none();
-        if is_online && state.has_address_notes() && state.address_note(id) != Some(&AddressNote::BorrowsOnline) {
+        if is_online && state.is_upgraded() && state.address_note(id) != Some(&AddressNote::BorrowsOnline) {
             self.leases.sightings.note_borrower(id);
         }
     }
@@ -135,7 +134,7 @@ impl Service {
     /// Notes which hosts the next job of the same origin will know. See [`known_addresses`].
     pub(super) fn note_job(&self, id: InstanceId, known: &[String], arrival: Arrival<'_>) {
         let state = self.context.ledger.state();
-        let job = state.instance(id).filter(|instance| instance.ephemeral && state.has_address_notes());
+        let job = state.instance(id).filter(|instance| instance.ephemeral && state.is_upgraded());
         let Some((job, endpoint)) = job.zip(self.endpoint.as_ref()) else { return };
         let mut hosts = Vec::from_iter(known.iter().map(|address| state.host_in_records(address)));
         // Otherwise, a standby has led the job here.

@@ -2,9 +2,9 @@
 
 use super::answer::{Attributed, Signed};
 use super::request::{self, Asked, Extensions, Numbered};
-use super::service::{Circumstances, Service, request_options};
+use super::service::{Circumstances, Service};
 use agent::message::RequestPayload;
-use license::{AccountId, Authorization, Command, CommandOptions, InstanceAction, InstanceId, Outcome, Registered};
+use license::{AccountId, Authorization, FirstRequest, InstanceAction, Outcome, Registered, Sender};
 use net::Problem;
 use pki::jws::PublicKey;
 use std::net::IpAddr;
@@ -20,10 +20,10 @@ impl Service {
         bytes: &[u8],
         account: AccountId,
         source: IpAddr,
-    ) -> Option<(CommandOptions, Circumstances)> {
+    ) -> Option<(FirstRequest, Circumstances)> {
         let state = self.context.ledger.state();
         let is_job = registration.ephemeral == Some(true) && self.upload.is_none();
-        if !is_job || !state.has_first_requests() || !registration.ignored.iter().any(|name| name == FIELD) {
+        if !is_job || !registration.ignored.iter().any(|name| name == FIELD) {
             return None;
         }
         let (mut payload, Extensions { separately, enforce, host, machine, .. }) =
@@ -40,13 +40,12 @@ impl Service {
         } else {
             InstanceAction::Authorize { usage }
         };
-        let command = Command::Numbered { instance: InstanceId(0), number, digest, action, sender };
+        let address = Some(source.to_canonical().to_string());
+        let sender = Sender { address, host, machine, enforces: enforce, ..sender };
         let before = state.account(account).map(|account| account.sync.last_response);
         // A new instance has no copies yet.
         let circumstances = Circumstances { number, asker: None, enforces: enforce, before };
-        let mut options = request_options(enforce, host, machine, Some(source.to_canonical()));
-        options.first_request = Some(command.into());
-        Some((options, circumstances))
+        Some((FirstRequest { number, digest, action, sender }, circumstances))
     }
 
     pub(super) async fn registered_and_authorized(

@@ -1,17 +1,12 @@
 //! Turns away a job beyond its token's limit without a write to the log. Thousands of such jobs may retry for hours.
 
 use super::service::Service;
-use license::{Changes, Command, CommandOptions, Digest32, Outcome, Reason, Request, Stamp, State};
+use license::{Changes, Command, Digest32, Outcome, Reason, Request, Stamp, State};
 use net::Problem;
 
 impl Service {
     /// The outcome of a registration. Only the refusal by a full job token needs no commit: it changes nothing.
-    pub(super) async fn register(
-        &self,
-        token_hash: &Digest32,
-        command: Command,
-        first_request: Option<CommandOptions>,
-    ) -> Result<Outcome, Problem> {
+    pub(super) async fn register(&self, token_hash: &Digest32, command: Command) -> Result<Outcome, Problem> {
         let ledger = &self.context.ledger;
         if self.is_full(&ledger.state(), token_hash) {
             // A node that was cut off could turn jobs away while the token has room.
@@ -20,7 +15,6 @@ impl Service {
                 return Ok(refusal);
             }
         }
-        let command = ledger.state().command_with(command, first_request.unwrap_or_default());
         self.propose("product", command).await
     }
 

@@ -11,7 +11,7 @@ use super::{Code, binding, token_hash};
 use agent::message::{AnswerBody, RegisteredAnswer, RequestPayload, RequestType};
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
-use license::{Account, Command, CommandOptions, Digest32, Instance, Outcome, Reason, State, TokenBinding};
+use license::{Account, Command, Digest32, Instance, Outcome, Reason, State, TokenBinding};
 use net::Problem;
 use pki::ca::{certificate_key, uris};
 use pki::jws::PublicKey;
@@ -67,6 +67,7 @@ impl Service {
             Err(problem) => return ask.refuse_problem(&problem),
         };
         let product = registration.host_name.clone().unwrap_or_else(|| registration.udi.pid.to_string());
+        let (request, circumstances) = first_request.unzip();
         let command = Command::Register {
             token_hash,
             udi: registration.udi,
@@ -76,9 +77,9 @@ impl Service {
             certificate: self.new_certificate(envelope.key.hash()),
             devices: registration.devices,
             former_key: registration.former_key,
+            first_request: request.map(Box::new),
         };
-        let (request, circumstances) = first_request.unzip();
-        let outcome = self.register(&token_hash, command, request).await?;
+        let outcome = self.register(&token_hash, command).await?;
         self.note_rejection(&outcome, &token_hash, &product, source).await;
         let instance = match &outcome {
             Outcome::Registered(registered) => Some(registered.instance),
@@ -166,7 +167,8 @@ impl Service {
             Ok(registration) => respell_registration(&self.context.ledger.state(), account, registration),
             Err(problem) => return ask.refuse_problem(&problem),
         };
-        let mut command = Command::Readmit {
+        let binding = binding::from_uris(&uris(&old).map_err(internal)?);
+        let command = Command::Readmit {
             former,
             account,
             udi: registration.udi,
@@ -175,12 +177,8 @@ impl Service {
             software_version: registration.software_version,
             certificate: self.new_certificate(envelope.key.hash()),
             devices: registration.devices,
+            binding: (binding != TokenBinding::default()).then_some(binding),
         };
-        let binding = binding::from_uris(&uris(&old).map_err(internal)?);
-        if binding != TokenBinding::default() && self.context.ledger.state().has_lasting_bindings() {
-            let options = CommandOptions { binding: Some(binding), ..CommandOptions::default() };
-            command = self.context.ledger.state().command_with(command, options);
-        }
         let outcome = self.propose("product", command).await?;
         self.registered(&ask, outcome, &envelope.key)
     }

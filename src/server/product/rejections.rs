@@ -1,7 +1,7 @@
 //! Shows administrators the products that a token of this server has rejected.
 
 use super::service::Service;
-use license::{Command, CommandOptions, Digest32, MAX_NAME, Outcome, Reason};
+use license::{Command, Digest32, MAX_NAME, Outcome, Reason};
 use std::net::IpAddr;
 use std::time::Instant;
 
@@ -17,15 +17,11 @@ impl Service {
         let requester = if self.upload.is_some() { product.to_owned() } else { format!("{product} at {source}") };
         let state = self.context.ledger.state();
         let Some(token) = state.token_by_hash(token_hash) else { return };
-        if !state.has_token_history() || !token.is_new_rejection(&requester, self.now()) {
+        if !token.is_new_rejection(&requester, self.now()) {
             return;
         }
-        let options = CommandOptions {
-            host: Some(product.to_owned()),
-            source: self.upload.is_none().then(|| source.to_string()),
-            ..CommandOptions::default()
-        };
-        let command = state.command_with(Command::NoteRejection { token: token.id, requester }, options);
+        let address = if self.upload.is_some() { String::new() } else { source.to_string() };
+        let command = Command::NoteRejection { token: token.id, requester, host: product.to_owned(), address };
         if self.limiter.take(source, Instant::now()).is_ok()
             && let Err(problem) = self.propose("product", command).await
         {

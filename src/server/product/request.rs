@@ -148,12 +148,8 @@ pub(super) struct Extensions {
     pub end_borrowing: bool,
 }
 
-/// Reads them. `separately` stays ignored until the cluster `has_backfill`.
-pub(super) fn extensions(
-    payload: &mut RequestPayload,
-    bytes: &[u8],
-    has_backfill: bool,
-) -> Result<Extensions, Problem> {
+/// Reads them.
+pub(super) fn extensions(payload: &mut RequestPayload, bytes: &[u8]) -> Result<Extensions, Problem> {
     #[derive(Deserialize)]
     struct Members {
         separately: Option<serde_json::Value>,
@@ -171,7 +167,7 @@ pub(super) fn extensions(
         payload.ignored.retain(|ignored| ignored != name);
         value.map_or(Ok(false), |value| value.as_bool().ok_or_else(|| malformed(format!("{name} is true or false"))))
     };
-    let separately = has_backfill && kind == RequestType::Authorize && flag("separately", members.separately)?;
+    let separately = kind == RequestType::Authorize && flag("separately", members.separately)?;
     let enforce = flag("enforce", members.enforce)?;
     let end_borrowing = kind == RequestType::Authorize && flag("end_borrowing", members.end_borrowing)?;
     payload.ignored.retain(|ignored| ignored != "host" && ignored != "machine");
@@ -199,7 +195,7 @@ pub(super) fn carried(registration: &RequestPayload, bytes: &[u8]) -> Result<(Re
     authorize.extend(common.map(|(name, value)| (name.to_owned(), value)));
     let bytes = serde_json::Value::Object(authorize).to_string().into_bytes();
     let mut request = payload(&bytes)?;
-    let extensions = extensions(&mut request, &bytes, true)?;
+    let extensions = extensions(&mut request, &bytes)?;
     Ok((request, extensions))
 }
 
@@ -310,6 +306,7 @@ pub fn numbered(mut payload: RequestPayload) -> Result<Numbered, Problem> {
         software_version: payload.software_version.unwrap_or_default(),
         release_date: payload.release_date.unwrap_or_default(),
         waits: payload.wait.unwrap_or_default(),
+        ..Sender::default()
     };
     let digest = match (sender.borrow_days, sender.user.as_str(), sender.label.as_str()) {
         (None, "", "") => asked.digest(),

@@ -22,8 +22,8 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use ledger::ProposeError;
 use license::{
-    Account, AccountStatus, Authorization, CERTIFICATE_BACKDATE, Command, CommandOptions, Digest32, IdCertificate,
-    Instance, InstanceAction, InstanceId, Millis, Outcome, Reason, Sender, State, VirtualAccountId,
+    Account, AccountStatus, Authorization, CERTIFICATE_BACKDATE, Command, Digest32, IdCertificate, Instance,
+    InstanceAction, InstanceId, Millis, Outcome, Reason, Sender, State, VirtualAccountId,
 };
 use net::{Closing, Limiter, Problem};
 use pki::jws::{Header, Jws};
@@ -229,11 +229,9 @@ impl Service {
         let bytes = envelope.verify().map_err(|p| self.charge(source, p))?;
         let account = account_of(&state, instance.va).ok_or_else(|| internal("the instance has no account"))?;
         let signer = self.signer(account)?;
-        let has_backfill = state.has_backfill();
         // A file has no address of its own.
         let address = self.upload.is_none().then(|| source.to_canonical());
         let has_moved = address.is_some_and(|address| state.needs_source(instance, address));
-        let records_denials = state.has_denial_records();
         drop(state);
         let mut payload = match request::payload(&bytes) {
             Ok(payload) => payload,
@@ -246,9 +244,9 @@ impl Service {
         if payload.borrow_days.is_some() {
             self.note_borrower(id);
         }
-        let needs_address = has_moved || (records_denials && payload.kind == RequestType::Authorize);
+        let needs_address = has_moved || payload.kind == RequestType::Authorize;
         let address = if needs_address { address } else { None };
-        let extensions = request::extensions(&mut payload, &bytes, has_backfill);
+        let extensions = request::extensions(&mut payload, &bytes);
         let ask = self.attribute(&signer, &bytes, &payload);
         match payload.kind {
             RequestType::Time => return ask.answer(AnswerBody::Time),
@@ -283,7 +281,7 @@ impl Service {
             }
             let asker = known.and_then(|known| Asker::of(number, &sender, known));
             let may_free = known.is_some_and(|known| state.renews(known));
-            (asker, may_free, for_the_log(sender, &state, known), known.and_then(|known| synchronized(&state, known)))
+            (asker, may_free, for_the_log(sender, known), known.and_then(|known| synchronized(&state, known)))
         };
         self.leases.hear(id).await?;
         let (action, key) = match asked {
@@ -299,11 +297,9 @@ impl Service {
         let state = self.context.ledger.state();
         let host = host.filter(|host| state.needs_host(id, host));
         let machine = machine.filter(|_| needs_machine(&state, id, &action));
+        let address = address.map(|address| address.to_string());
+        let sender = Sender { address, host, machine, enforces, ends_borrowing: end_borrowing, ..sender };
         let command = Command::Numbered { instance: id, number, digest, action, sender };
-        let mut options = request_options(enforces && state.has_pool_grace(), host, machine, address);
-        // Until the upgrade is finished, the response shows the product that its licenses are still borrowed.
-        options.ends_borrowing = end_borrowing;
-        let command = state.command_with(command, options);
         drop(state);
         let instance = id.to_string();
         let outcome = self.propose(&format!("instance {id}"), command).await?;
@@ -522,31 +518,12 @@ fn needs_machine(state: &State, id: InstanceId, action: &InstanceAction) -> bool
     account.is_some_and(|account| state.needs_machine(account.id, usage))
 }
 
-/// The options of a [`Command::Numbered`].
-pub(super) fn request_options(
-    enforces: bool,
-    host: Option<String>,
-    machine: Option<String>,
-    address: Option<IpAddr>,
-) -> CommandOptions {
-    CommandOptions {
-        enforces,
-        host,
-        machine,
-        source: address.map(|address| address.to_string()),
-        ..CommandOptions::default()
-    }
-}
-
-/// Leaves out what some nodes do not support, and a version that has not changed.
-fn for_the_log(mut sender: Sender, state: &State, known: Option<&Instance>) -> Sender {
-    if !state.has_orders() {
-        sender.release_date.clear();
-    }
-    if !state.has_orders() || known.is_some_and(|known| *known.software_version == sender.software_version) {
+/// Leaves out a version that has not changed.
+fn for_the_log(mut sender: Sender, known: Option<&Instance>) -> Sender {
+    if known.is_some_and(|known| *known.software_version == sender.software_version) {
         sender.software_version.clear();
     }
-    if state.has_policies() || sender.borrow_days.is_some() || sender.waits { sender } else { Sender::default() }
+    sender
 }
 
 /// The last response of central for the account of an instance.

@@ -21,7 +21,7 @@ pub(super) async fn watch(context: &ProductContext, sightings: &Sightings) {
     let mut pause = LOOK;
     loop {
         sleep(pause).await;
-        if context.serving.serving() != Serving::Active || !context.ledger.state().has_product_addresses() {
+        if context.serving.serving() != Serving::Active {
             continue;
         }
         sightings.record(context).await;
@@ -33,7 +33,7 @@ pub(super) async fn watch(context: &ProductContext, sightings: &Sightings) {
         keep(context, &state, Stranded::NODE_ADDRESS, at_one_node(&state, &stranded)).await;
         keep(context, &state, Stranded::FORMER_ADDRESS, at_no_node(&stranded.now)).await;
         let nodes = Vec::from_iter(state.unadvertised_nodes(&name).into_iter().map(Text::new));
-        let is_due = state.has_address_notes() && !nodes.is_empty();
+        let is_due = state.is_upgraded() && !nodes.is_empty();
         keep(context, &state, Stranded::OUTSIDE_ADDRESS, is_due.then_some(AlertValues::NodesUnadvertised { nodes }))
             .await;
     }
@@ -68,7 +68,7 @@ async fn keep(context: &ProductContext, state: &State, source: &str, values: Opt
     let key = AlertKey { kind: AlertKind::ProductsStranded, source: source.to_owned() };
     let severity = if source == Stranded::FORMER_ADDRESS { Severity::Major } else { Severity::Minor };
     let command = match values.map(|values| NewAlert::new(source, severity, values)) {
-        Some(alert) if !alert.is_open(state) => alert.command(state),
+        Some(alert) if !alert.is_open(state) => alert.command(),
         None if state.alert(&key).is_some() => Command::ClearAlert { key },
         _ => return,
     };

@@ -242,8 +242,8 @@ impl<'a> Scope<'a> {
     }
 
     fn alerts(&self) -> impl Iterator<Item = Item<'a>> {
-        let past = self.state.past_alerts(0).filter(|past| self.has_alert(self.state.cleared_view(past)));
-        let open = self.state.alert_views().filter(|view| self.has_alert(*view)).map(|view| view.alert);
+        let past = self.state.past_alerts(0).filter(|past| self.has_alert(&past.alert));
+        let open = self.state.alerts().filter(|alert| self.has_alert(alert));
         past.flat_map(|past| [Item::Raised(&past.alert), Item::Cleared(past)]).chain(open.map(Item::Raised))
     }
 

@@ -32,8 +32,6 @@ pub struct Advice<'a> {
     reserved: u64,
     /// For each of `here`.
     withdrawn: Vec<Withdrawn>,
-    /// The license is floating, and the seat history begins only when an upgrade is finished.
-    awaits_history: bool,
     now: Millis,
 }
 
@@ -119,7 +117,6 @@ impl<'a> Advice<'a> {
             rule,
             reserved,
             withdrawn,
-            awaits_history: license.policy.lease_seconds > 0 && !stock.state.has_seat_history(),
             now: stock.state.now(),
         };
         let spare = || stock.positions().filter(|one| one.spare() > 0).cloned();

@@ -18,7 +18,7 @@ impl<'a> Scope<'a> {
         let mut text = group.text();
         let lead = group.lead();
         if text.message == lead.message {
-            text.action = self.alert_action(&lead);
+            text.action = self.alert_action(lead);
         }
         text
     }

@@ -163,11 +163,6 @@ impl<'a> Scope<'a> {
 
     /// Says when the seat history of these pools began, if they were used before, and that is after `since`.
     pub(crate) fn history_gap(&self, pools: &[Held<'_>], since: Millis) -> Option<String> {
-        if !self.state.has_seat_history() && !pools.is_empty() {
-            return Some(
-                "The seat history begins when the upgrade is finished (`licraft ha upgrade --finish`).".into(),
-            );
-        }
         let start = pools.iter().filter_map(|pool| self.state.history_start(pool.va, pool.license)).max()?;
         (since < start).then(|| format!("The seat history began on {}, with an upgrade.", start.day()))
     }

@@ -26,7 +26,7 @@ pub use history::{audit_gap, audit_retention};
 pub use use_by_hour::Week;
 
 use license::{
-    Account, AccountId, Action, AlertView, License, LicenseId, Place, Pool, Requirement, Rights, State, VirtualAccount,
+    Account, AccountId, Action, Alert, License, LicenseId, Place, Pool, Requirement, Rights, State, VirtualAccount,
     VirtualAccountId,
 };
 use listing::{Lists, Sums};
@@ -150,8 +150,8 @@ impl<'a> Scope<'a> {
     }
 
     #[must_use]
-    pub fn has_alert(&self, alert: AlertView<'_>) -> bool {
-        self.has_source(alert.account, &alert.key.source) && self.rights.sees_view(alert, self.state)
+    pub fn has_alert(&self, alert: &Alert) -> bool {
+        self.has_source(alert.account, &alert.key.source) && self.rights.sees_alert(alert, self.state)
     }
 }
 

@@ -7,9 +7,6 @@ use reports::{Advice, Scope};
 impl Upstream {
     pub(super) async fn note_advice(&self, account: AccountId) -> Result<()> {
         let state = self.ledger().state();
-        if !state.has_denial_records() {
-            return Ok(());
-        }
         match tokio::task::spawn_blocking(move || changed_advice(&state, account)).await {
             Ok(advice) if advice.is_empty() => {}
             Ok(advice) => drop(self.commit(UPKEEP, Command::NoteAdvice { advice }).await?),

@@ -57,9 +57,8 @@ impl Upstream {
     }
 
     pub(super) fn make_keys(&self, account: &Account) -> Result<AccountKeys> {
-        // With P-256, products need no Ed25519. Nodes with the first data version cannot sign answers with it.
-        let algorithm = if self.ledger().state().has_policies() { Algorithm::Es256 } else { Algorithm::EdDsa };
-        let ca_key = SigningKey::generate(algorithm)?;
+        // With P-256, products need no Ed25519.
+        let ca_key = SigningKey::generate(Algorithm::Es256)?;
         let signer_key = SigningKey::generate(Algorithm::EdDsa)?;
         Ok(AccountKeys {
             ca_csr: ca::csr(&ca_key, &account.name)?,

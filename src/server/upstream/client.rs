@@ -187,7 +187,7 @@ impl Upstream {
         let result = async { self.take(id, &self.link.post(&url, request).await?, actor).await }.await;
         if let Err(error @ (UpstreamError::Link(_) | UpstreamError::Response(_))) = &result {
             let reason = one_line(error, MAX_MESSAGE);
-            let news = self.ledger.state().has_orders() && self.account(id)?.status_reason != reason;
+            let news = self.account(id)?.status_reason != reason;
             if news && let Err(error) = self.commit(UPKEEP, Command::FailRegistration { account: id, reason }).await {
                 tracing::warn!(account = id.0, %error, "a failed registration could not be recorded");
             }

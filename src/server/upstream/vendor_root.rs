@@ -76,7 +76,14 @@ impl VendorRoot {
         let is_provisional = vendor.name == Self::provisional_name(&pki::sha256(&self.der));
         let is_free = !own_name.is_empty() && state.vendors().all(|other| !input::name::same(other.name, &own_name));
         let name = if is_provisional && is_free { own_name } else { vendor.name.to_owned() };
-        Command::SetVendor { vendor: Some(vendor.id), name, root: self.pem(), url: url.to_owned(), adopted: Vec::new() }
+        Command::SetVendor {
+            vendor: Some(vendor.id),
+            name,
+            root: self.pem(),
+            url: url.to_owned(),
+            adopted: Vec::new(),
+            root_hash: None,
+        }
     }
 
     /// An operator compares this with the fingerprint that the vendor has published.

@@ -15,7 +15,7 @@ use testkit::demo::{Lab, SECONDARY, WITNESS, port};
 fn made_up() -> State {
     let mut state = State::default();
     let administrator = User::new("mallory".into(), Role::SystemAdministrator, Sealed(vec![1]), false);
-    let command = Command::Initialize { server_uid: "00".into(), administrator };
+    let command = Command::Initialize { server_uid: "00".into(), administrator, data_version: license::DATA_VERSION };
     let request = Request { id: RequestId::own(1), actor: "mallory".into(), command };
     state.apply(Stamp::at(Millis(1)), &request, &mut Changes::new());
     state

@@ -16,7 +16,7 @@ pub fn replace_keys(scene: &Scene) {
     };
     let server_key = Some(next_server_key(own, sealer, key).unwrap());
     let (previous, node_keys) = (sealer.in_force(), [].into());
-    scene.ledger.must(Command::BeginResealing { key, previous, cluster_ca, server_key, node_keys });
+    scene.ledger.must(Command::BeginResealing { key, previous, cluster_ca, server_key, node_keys, ca_link: None });
     assert!(sealer.put_in_force(key));
     let reseal = |(place, old): (SealedPlace, &Sealed)| {
         // The administrator's password hash is not valid here.
@@ -41,6 +41,7 @@ async fn new_keys_are_used_from_the_next_synchronization_and_old_ones_are_refuse
     let scene = Scene::new().await;
     let settings = Settings { vip: vec!["10.0.0.12".into()], ..scene.ledger.state().settings().clone() };
     scene.ledger.must(Command::SetSettings { settings });
+    scene.node.want_certificate().await.unwrap();
     scene.node.synchronize(scene.account, "admin").await.unwrap();
     let (_, thief) = stolen(&scene);
     let before = scene.account().keys.unwrap();
@@ -105,6 +106,7 @@ async fn one_manual_synchronization_replaces_the_keys_even_with_an_open_request(
     let scene = Scene::new().await;
     let settings = Settings { vip: vec!["10.0.0.12".into()], ..scene.ledger.state().settings().clone() };
     scene.ledger.must(Command::SetSettings { settings });
+    scene.node.want_certificate().await.unwrap();
     let before = scene.account().keys.unwrap();
     // An open request, which also asks for the first certificate of the product port.
     scene.node.request(scene.account, "admin").await.unwrap();

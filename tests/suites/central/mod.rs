@@ -284,7 +284,7 @@ fn server(uid: &str, url: &str) -> Arc<Memory> {
 
 fn begin(ledger: &Memory, uid: &str, url: &str) {
     let administrator = User::new("admin".into(), Role::SystemAdministrator, Sealed(vec![1]), false);
-    ledger.must(Command::Initialize { server_uid: uid.into(), administrator });
+    ledger.must(Command::Initialize { server_uid: uid.into(), administrator, data_version: DATA_VERSION });
     point_at(ledger, url);
 }
 
@@ -399,6 +399,10 @@ fn product(ledger: &Memory, va: VirtualAccountId, n: u8) -> InstanceId {
         max_uses: 0,
         export_controlled: false,
         replaces: None,
+        is_for_jobs: false,
+        never_expires: false,
+        user: String::new(),
+        group: None,
     });
     let (key_hash, not_after) = ([n; 32], at.plus(CERTIFICATE_LIFE));
     let registered = ledger.must(Command::Register {
@@ -410,6 +414,7 @@ fn product(ledger: &Memory, va: VirtualAccountId, n: u8) -> InstanceId {
         certificate: IdCertificate { serial: [n; 16], key_hash, not_before: at, not_after },
         devices: Vec::new(),
         former_key: None,
+        first_request: None,
     });
     let Outcome::Registered(registered) = registered else { panic!("{registered:?}") };
     registered.instance
@@ -531,8 +536,9 @@ async fn a_lost_response_is_repeated_with_the_same_bytes() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn another_node_continues_after_one_dies_at_any_step() {
     let central = Central::start().await;
-    // The steps are: create its key, approve, activate, begin, complete. The node dies before or after each of them.
-    for (round, (nth, after)) in (0..5).flat_map(|nth| [(nth, false), (nth, true)]).enumerate() {
+    // The steps are: create its key, approve, note the wait for the vendor, activate, begin, complete. The node dies
+    // before or after each of them.
+    for (round, (nth, after)) in (0..6).flat_map(|nth| [(nth, false), (nth, true)]).enumerate() {
         let virtual_account = format!("va {round}");
         let ledger = server(&format!("{round:032x}"), &central.url());
         let account = request_account(&ledger, "TEST", &virtual_account);
@@ -540,8 +546,8 @@ async fn another_node_continues_after_one_dies_at_any_step() {
         let dying = dying(&ledger, nth, after);
         let first = node(&dying, &sealer, central.root());
         let approved = admit(&central.home(), &first, account).await;
-        assert_eq!(approved.is_ok(), nth >= 3, "round {round}: {approved:?}");
-        if nth >= 3 {
+        assert_eq!(approved.is_ok(), nth >= 4, "round {round}: {approved:?}");
+        if nth >= 4 {
             first.synchronize(account, "admin").await.unwrap_err();
         }
         // The next node sees everything that was committed.
@@ -549,11 +555,11 @@ async fn another_node_continues_after_one_dies_at_any_step() {
         let second = node(&ledger, &sealer, central.root());
         admit(&central.home(), &second, account).await.unwrap_or_else(|e| panic!("round {round}: {e}"));
         let done = second.synchronize(account, "admin").await.unwrap_or_else(|e| panic!("round {round}: {e}"));
-        let expected = if (nth, after) == (4, true) { 2 } else { 1 };
+        let expected = if (nth, after) == (5, true) { 2 } else { 1 };
         assert_eq!(done.seq, expected, "round {round}");
     }
     let rows = central.servers().await;
-    assert_eq!(rows.len(), 10);
+    assert_eq!(rows.len(), 12);
     assert!(rows.iter().all(|r| r.status == "active"));
 }
 

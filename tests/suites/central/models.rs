@@ -6,12 +6,6 @@ use documents::Digest;
 use rand::{RngExt, SeedableRng};
 
 impl Scene {
-    async fn newest() -> Self {
-        let scene = Self::new().await;
-        scene.ledger.must(Command::UseDataVersion { version: DATA_VERSION });
-        scene
-    }
-
     fn report(&self, sn: &str, records: &[UsageRecord]) -> Reporter {
         let udi = Udi { pid: "P".into(), sn: sn.into() };
         let report = Report {
@@ -63,7 +57,7 @@ fn record(sequence: u64, amount: u64, at: u64) -> UsageRecord {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_restored_central_gets_the_later_usage_again_and_counts_it_once() {
-    let mut scene = Scene::newest().await;
+    let mut scene = Scene::new().await;
     let now = wall_clock()().0;
     let copy = scene.central.dir.path().join("copy");
     // With each report, the product has dropped its earlier record. The backup has only the first one.
@@ -92,7 +86,7 @@ async fn a_restored_central_gets_the_later_usage_again_and_counts_it_once() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn sums_are_exact_after_repeats_lost_answers_and_restored_backups() {
     for seed in 0..4 {
-        let (scene, mut random) = (Scene::newest().await, rand::rngs::StdRng::seed_from_u64(seed));
+        let (scene, mut random) = (Scene::new().await, rand::rngs::StdRng::seed_from_u64(seed));
         let (mut kept, mut sequence, mut used) = (Vec::new(), 0, 0);
         let (mut server_backup, mut product_backup) = (scene.ledger.state(), (Vec::new(), 0));
         let report = |kept: &mut Vec<UsageRecord>| {
@@ -134,7 +128,7 @@ async fn sums_are_exact_after_repeats_lost_answers_and_restored_backups() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_meter_sets_periods_and_dates_and_many_records_take_several_requests() {
-    let scene = Scene::newest().await;
+    let scene = Scene::new().await;
     let policy = PolicyChange {
         meter: Some("GB/day".into()),
         first_report_days: Some(60),
@@ -166,7 +160,7 @@ async fn the_meter_sets_periods_and_dates_and_many_records_take_several_requests
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_old_license_is_converted_once_for_one_customer() {
-    let scene = Scene::newest().await;
+    let scene = Scene::new().await;
     scene.central.ask(Request::CreateAccount { smart_account: "Rival".into(), virtual_accounts: vec![] }).await;
     let (ours, rival) = (
         scene.account,

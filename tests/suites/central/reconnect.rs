@@ -6,12 +6,6 @@ use super::*;
 use pki::registration::RegistrationCode;
 use testkit::pins::Site;
 
-async fn scene() -> Scene {
-    let scene = Scene::new().await;
-    scene.ledger.must(Command::UseDataVersion { version: DATA_VERSION });
-    scene
-}
-
 fn enter(ledger: &Memory, sealer: &Sealer, account: AccountId, virtual_account: &str, code: &RegistrationCode) {
     let code = sealer.seal(Account::CODE_CONTEXT, code.to_string().as_bytes());
     ledger.must(Command::ReconnectAccount {
@@ -45,49 +39,8 @@ async fn release(scene: &Scene) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn accounts_with_later_keys_or_a_later_registration_keep_their_pins() {
-    let mut scene = Scene::new().await;
-    // From version 11 on, a server needs no code after a restore.
-    scene.ledger.must(Command::UseDataVersion { version: 10 });
-    let copy = scene.central.dir.path().join("copy");
-    scene.central.copy_to(&copy).await;
-    let second = request_account(&scene.ledger, "SECOND", "Lab");
-    admit(&scene.central.home(), &scene.node, second).await.unwrap();
-    renewed_pins(&scene, scene.account).await;
-    let accounts = [
-        (second, "Lab", renewed_pins(&scene, second).await),
-        (scene.account, "Default", renewed_pins(&scene, scene.account).await),
-    ];
-    scene.ledger.must(Command::RaiseIncarnation);
-    scene.central.stop().await;
-    std::fs::remove_dir_all(scene.central.home()).unwrap();
-    std::fs::rename(&copy, scene.central.home()).unwrap();
-    scene.central.serve().await;
-    point_at(&scene.ledger, &scene.central.url());
-
-    for (account, virtual_account, _) in &accounts {
-        scene.node.synchronize(*account, "admin").await.unwrap_err();
-        let (_, stored) = scene.ledger.state().account(*account).unwrap().sync.last_failure.clone().unwrap();
-        assert!(stored.contains("`licraft account correct ACCOUNT --code CODE`"), "{stored}");
-        let early = reconnect(&scene, *account, virtual_account).await.unwrap_err();
-        assert!(early.to_string().contains("server resume"), "{early}");
-    }
-    assert_eq!(central_cli(&scene.central.home(), &["server", "resume", "--yes"]).0, 0);
-    for (account, _, pins) in accounts {
-        let request = scene.node.request(account, "admin").await.unwrap().document;
-        let lost = scene.central.post(&request).await.unwrap();
-        assert_eq!(scene.node.request(account, "admin").await.unwrap().document, request);
-        assert_eq!(scene.central.post(&request).await.unwrap(), lost);
-        scene.node.import(&lost, false, "admin").await.unwrap();
-        assert_eq!(scene.ledger.state().account(account).unwrap().code, None);
-        assert_eq!(renewed_pins(&scene, account).await, pins);
-    }
-    assert_eq!(purchased(&scene.ledger, scene.account, "BASE"), 10);
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_released_account_needs_a_new_code_for_its_virtual_account() {
-    let scene = scene().await;
+    let scene = Scene::new().await;
     let pins = renewed_pins(&scene, scene.account).await;
     let code = code_for(&scene.central, "Default").await;
     release(&scene).await;
@@ -106,7 +59,7 @@ async fn a_released_account_needs_a_new_code_for_its_virtual_account() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_code_does_not_help_a_copy_with_replaced_keys() {
-    let scene = scene().await;
+    let scene = Scene::new().await;
     let (ledger, copy) = stolen(&scene);
     enter(&ledger, &scene.sealer, scene.account, "Default", &code_for(&scene.central, "Default").await);
     renewed_pins(&scene, scene.account).await;
@@ -118,14 +71,13 @@ async fn a_code_does_not_help_a_copy_with_replaced_keys() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_certificates_of_another_account_do_not_give_its_id() {
-    let scene = scene().await;
+    let scene = Scene::new().await;
     let keys = scene.account().keys.unwrap();
     let other = SigningKey::generate(pki::jws::Algorithm::EdDsa).unwrap().to_pkcs8_der().unwrap();
     let other_ca = scene.sealer.seal(AccountKeys::CA_KEY_CONTEXT, &other);
     for (ca_key, reason) in [(other_ca, RefusalReason::Signature), (keys.ca_key.clone(), RefusalReason::AccountExists)]
     {
         let ledger = server(STRANGER, &scene.central.url());
-        ledger.must(Command::UseDataVersion { version: DATA_VERSION });
         ledger.must(Command::KeepServerKey { key: scene.sealer.seal(ServerCertificate::OWN_KEY_CONTEXT, &other) });
         let account = request_account(&ledger, "TEST", "Lab");
         let fresh = AccountKeys { ca_key, ca_chain: Vec::new(), signer_cert: Vec::new(), ..keys.clone() };
@@ -138,6 +90,8 @@ async fn the_certificates_of_another_account_do_not_give_its_id() {
             entitlements: Vec::new(),
             response: [0; 32],
             signed: None,
+            proofs: Default::default(),
+            term_ends: Default::default(),
         });
         enter(&ledger, &scene.sealer, account, "Lab", &code_for(&scene.central, "Lab").await);
         let error = node(&ledger, &scene.sealer, scene.central.root()).synchronize(account, "admin").await.unwrap_err();
@@ -148,19 +102,15 @@ async fn the_certificates_of_another_account_do_not_give_its_id() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn servers_learn_new_names_and_a_code_outlives_a_rename() {
-    let scene = scene().await;
+    let scene = Scene::new().await;
     let code = code_for(&scene.central, "Lab").await;
     let name = format!("{} A/S", "Я".repeat(196));
     scene.central.ask(Request::RenameAccount { smart_account: "Example".into(), name: name.clone() }).await;
     scene.node.synchronize(scene.account, "admin").await.unwrap();
     assert_eq!(scene.account().smart_account, name);
 
-    // An unfinished upgrade keeps the former name.
     let (ledger, node, account) = server_with(&scene.central, STRANGER, "Lab", &code);
     node.approve_account(account, "admin").await.unwrap();
-    assert_eq!(ledger.state().account(account).unwrap().smart_account, "Example");
-    ledger.must(Command::UseDataVersion { version: DATA_VERSION });
-    node.synchronize(account, "admin").await.unwrap();
     assert_eq!(ledger.state().account(account).unwrap().smart_account, name);
 
     let third = make_account(&scene.ledger, AccountRequest { smart_account: name, ..request("THIRD", "R/D") });

@@ -122,7 +122,7 @@ async fn each_server_has_its_certificate_at_once_and_its_own_issuer() {
         ledger.must(Command::SetSettings { settings });
         node.synchronize(account, "admin").await.unwrap();
         let second = ledger.state().server_certificate().current.clone().unwrap();
-        assert_eq!((second.names.hosts, &second.chain[1]), (vec!["10.0.0.13".to_owned()], &issuer));
+        assert_eq!((second.names.hosts, second.chain.last().unwrap()), (vec!["10.0.0.13".to_owned()], &issuer));
         issuers.push(issuer);
     }
     assert_ne!(issuers[0], issuers[1]);

@@ -5,7 +5,6 @@ use super::*;
 
 async fn scene() -> Scene {
     let scene = Scene::new().await;
-    scene.ledger.must(Command::UseDataVersion { version: DATA_VERSION });
     let settings = Settings { vendor_root: scene.central.root().pem(), ..scene.ledger.state().settings().clone() };
     scene.ledger.must(Command::SetSettings { settings });
     scene

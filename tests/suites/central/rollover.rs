@@ -79,6 +79,10 @@ impl Scene {
             max_uses: 0,
             export_controlled: false,
             replaces: None,
+            is_for_jobs: false,
+            never_expires: false,
+            user: String::new(),
+            group: None,
         };
         self.ledger.must(command);
     }
@@ -118,8 +122,6 @@ async fn works(agent: &mut Agent, what: &str) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn servers_and_products_continue_after_a_rollover() {
     let scene = Scene::new().await;
-    // The products need proofs, which the first data format versions do not store.
-    scene.ledger.must(Command::UseDataVersion { version: license::DATA_VERSION });
     let dir = tempfile::tempdir().unwrap();
     let home = scene.central.home();
     // The root key is at another place. Central has not needed it.

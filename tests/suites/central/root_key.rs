@@ -24,7 +24,6 @@ impl Customer {
         let invitation = json_of(central, &format!("invite {id}"))["invitation"].take();
         let invitation: Invitation = invitation.as_str().unwrap().parse().unwrap();
         let (ledger, sealer) = (server(&format!("{:032x}", rand::random::<u128>()), ""), Sealer::generate());
-        ledger.must(Command::UseDataVersion { version: DATA_VERSION });
         let code = Some(sealer.seal(Account::CODE_CONTEXT, invitation.code.to_string().as_bytes()));
         let request = AccountRequest { smart_account: invitation.smart_account, code, ..request("MINE", "Default") };
         let customer = Self { id, account: make_account(&ledger, request), ledger, sealer };
@@ -161,7 +160,6 @@ async fn a_server_waits_for_its_customer_and_cannot_claim_another() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_air_gapped_server_with_newer_keys_reconnects_by_files() {
     let mut scene = Scene::new().await;
-    scene.ledger.must(Command::UseDataVersion { version: DATA_VERSION });
     scene.central.copy_to(path(&scene.central, "copy").as_ref()).await;
     replace_keys(&scene);
     scene.node.synchronize(scene.account, "admin").await.unwrap();

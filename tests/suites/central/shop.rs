@@ -37,7 +37,6 @@ impl Shop {
         let (home, time) = (dir.path().join("central"), now.clone());
         let ledger = Memory::new(Arc::new(move || Millis(time.load(Ordering::SeqCst))), Begun::default());
         begin(&ledger, SERVER, "");
-        ledger.must(Command::UseDataVersion { version: DATA_VERSION });
         let service = Service::create(&home, "Test", None, &operator(), ledger.clock()).unwrap();
         let sealer = Sealer::generate();
         let node = node(&ledger, &sealer, VendorRoot::from_file(&home.join("vendor-root.pem")).unwrap());

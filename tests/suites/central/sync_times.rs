@@ -39,7 +39,7 @@ impl Shop {
         let account = state.account(self.account).unwrap();
         let alerts = Deadlines::of_account(&state, account).alerts(&state, account, Millis(time));
         for alert in &alerts {
-            assert_eq!(self.ledger.must(alert.command(&state)), Outcome::Done);
+            assert_eq!(self.ledger.must(alert.command()), Outcome::Done);
         }
         alerts.iter().map(|alert| (alert.key.kind, alert.severity)).collect()
     }

@@ -41,6 +41,8 @@ pub struct Cluster {
     pub calls: Mutex<Vec<String>>,
     ledger: Arc<MemoryLedger>,
     sealer: Sealer,
+    /// The version with which `init` begins the state.
+    data_version: u64,
     /// The missing data of the next backup.
     pub lag: Mutex<Option<Lag>>,
 }
@@ -110,7 +112,7 @@ impl ClusterControl for Cluster {
             passwords::seal(&self.sealer, &password_hash),
             must_change,
         );
-        let command = Command::Initialize { server_uid: "00ff".into(), administrator };
+        let command = Command::Initialize { server_uid: "00ff".into(), administrator, data_version: self.data_version };
         match self.ledger.propose(0, "test", command).await? {
             Outcome::Refused(refusal) => Err(refusal.into()),
             _ => Ok(InitializeReply { server_uid: "00ff".into(), pages: "https://192.168.1.5:8443".into() }),
@@ -323,6 +325,9 @@ impl SyncControl for Central {
                 signed,
                 certified: None,
                 receipts: Default::default(),
+                proofs: Default::default(),
+                term_ends: Default::default(),
+                lost_after: None,
             },
         )
         .await
@@ -368,6 +373,8 @@ impl SyncControl for Central {
             entitlements: entitlements.into(),
             response: [0; 32],
             signed: None,
+            proofs: Default::default(),
+            term_ends: Default::default(),
         };
         self.commit(actor, command).await.map(|_| ())
     }
@@ -404,7 +411,16 @@ impl Node {
         Self::routing(Route::Here)
     }
 
+    /// An active node on which `init` leaves the upgrade from the last release unfinished.
+    pub fn upgrading() -> Self {
+        Self::new(Route::Here, license::OLDEST_DATA_VERSION)
+    }
+
     pub fn routing(route: Route) -> Self {
+        Self::new(route, DATA_VERSION)
+    }
+
+    fn new(route: Route, data_version: u64) -> Self {
         let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
         let dir = tempfile::tempdir().unwrap();
         let ledger = MemoryLedger::new(Arc::new(now), ());
@@ -414,6 +430,7 @@ impl Node {
             calls: Mutex::default(),
             ledger: ledger.clone(),
             sealer: sealer.clone(),
+            data_version,
             lag: Mutex::default(),
         });
         let (incoming, socket) = {
@@ -429,11 +446,15 @@ impl Node {
 
     /// An active node with an administrator and an active account TEST.
     pub fn with_account() -> Self {
-        let node = Self::active();
-        node.run(&["init"]).success();
-        node.run(&["account", "request", "TEST", "--smart-account", "S", "--virtual-account", "V"]).success();
-        node.run(&["account", "approve", "TEST"]).success();
-        node
+        Self::active().set_up()
+    }
+
+    /// Runs `init`, and adds the active account TEST.
+    pub fn set_up(self) -> Self {
+        self.run(&["init"]).success();
+        self.run(&["account", "request", "TEST", "--smart-account", "S", "--virtual-account", "V"]).success();
+        self.run(&["account", "approve", "TEST"]).success();
+        self
     }
 
     pub fn parts(&self, route: Route) -> Parts {
@@ -504,6 +525,7 @@ impl Node {
             certificate,
             devices,
             former_key: None,
+            first_request: None,
         };
         let Outcome::Registered(registered) = self.propose(register) else { panic!("not registered") };
         registered.instance

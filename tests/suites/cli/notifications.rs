@@ -19,7 +19,6 @@ struct Scene {
 impl Scene {
     fn new() -> Self {
         let node = Node::with_account();
-        node.finish_upgrade();
         Self { mock: Mock::start(&node), node }
     }
 
@@ -39,7 +38,7 @@ impl Scene {
     }
 
     fn raise(&self, source: &str, severity: Severity, values: AlertValues) {
-        self.node.ledger.must(NewAlert::new(source, severity, values).command(&self.node.ledger.state()));
+        self.node.ledger.must(NewAlert::new(source, severity, values).command());
     }
 
     /// These alerts have one cause.
@@ -124,8 +123,7 @@ fn an_incident_stays_open_until_the_last_alert_of_its_cause_clears() {
 
 #[test]
 fn an_incident_from_before_an_upgrade_is_resolved() {
-    let node = Node::with_account();
-    node.ledger.must(Command::UseDataVersion { version: 11 });
+    let node = Node::upgrading().set_up();
     let scene = Scene { mock: Mock::start(&node), node };
     scene.add_channel("pagerduty");
     for source in ["a", "b"] {

@@ -172,10 +172,7 @@ fn users_have_roles_and_one_administrator_is_always_left() {
     for (args, says) in [
         (&["user", "create", "ann"][..], "Error: There already is a user \"ann\".\n"),
         (&["user", "create", "x y"], "Error: the user's name is empty, too long or has spaces\n"),
-        (
-            &["user", "create", "zoe", "--account", "TEST"],
-            "Error: A local account administrator needs 1 to 100 accounts",
-        ),
+        (&["user", "create", "zoe", "--account", "TEST"], "Error: The role read-only sees the whole server"),
         (&["user", "role", "admin", "read-only"], "Error: \"admin\" is the only system administrator"),
         (&["user", "disable", "admin", "--yes"], "Error: \"admin\" is the only system administrator"),
         (&["user", "delete", "admin", "--yes"], "Error: \"admin\" is the only system administrator"),
@@ -364,7 +361,7 @@ fn a_proxy_is_set_without_a_password() {
     }
     node.run(&["settings", "set", "proxy", "http://proxy.example.com:3128"]).success();
     assert!(plain(&node, &["settings", "get", "proxy"]).contains("http://proxy.example.com:3128"));
-    assert!(plain(&node, &["audit", "export"]).contains("proxy=http://proxy.example.com:3128"));
+    assert!(plain(&node, &["audit", "export"]).contains("proxy: (none) → http://proxy.example.com:3128"));
     node.run(&["settings", "set", "proxy", ""]).success();
     assert_eq!(node.ledger_state().settings().proxy, "");
 }
@@ -405,7 +402,7 @@ fn the_audit_log_names_every_change_and_shows_when_it_was_altered() {
             ("account-approve", "TEST"),
             ("account-activate", "TEST with 2 licenses"),
             ("token-create", "TEST/Default branch"),
-            ("settings-set", "central-url=https://central.example.com"),
+            ("settings-set", "central-url: (none) → https://central.example.com"),
         ],
         "what is refused is no change"
     );
@@ -489,7 +486,6 @@ fn a_lost_reply_creates_no_second_token_and_fails_no_deletion() {
 #[test]
 fn a_license_that_only_one_account_has_needs_no_account() {
     let node = Node::with_account();
-    node.ledger.must(license::Command::UseDataVersion { version: license::DATA_VERSION });
     let run = |line: &str| node.run(&Vec::from_iter(line.split(' ')));
     run("account request SECOND --smart-account S --virtual-account W").success();
     for command in ["license show", "license usage", "rules explain", "seat list --license"] {
@@ -603,7 +599,7 @@ fn events_alerts_sync_settings_doctor() {
     assert_eq!(status[0]["status"], "failed");
     assert_eq!(status[0]["lastFailureReason"], "central does not answer");
     let said = table(&node, &["sync", "schedule"]);
-    assert!(said.contains("on Sundays at 02:00 UTC"), "{said}");
+    assert!(said.contains("daily at 02:00 UTC"), "{said}");
     let daily = json(&node, &["sync", "schedule", "--every", "daily", "--at", "03:30"]);
     assert_eq!(daily["schedule"], "daily at 03:30 UTC");
     assert!(daily["next"].is_string(), "{daily}");
@@ -1062,7 +1058,6 @@ fn teardown_asks_for_no_confirmation_on_a_retired_or_stopped_node() {
 fn the_alert_about_unknown_tags_counts_each_product_once() {
     let node = Node::with_account();
     let token = json(&node, &["token", "create", "--max-uses", "0"])["token"].as_str().unwrap().to_owned();
-    node.ledger.must(license::Command::UseDataVersion { version: license::DATA_VERSION });
     node.register_using_all(&token, "SN1", None, &[("BASE", 1), ("LIFECYCLE", 34)]);
     node.register_using_all(&token, "SN2", None, &[("ENHANCED", 3), ("PLUS", 1), ("ROOM", 1)]);
     node.runtime.spawn(calls::Service::new(node.parts(Route::Here)).run_jobs());

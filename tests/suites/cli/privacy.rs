@@ -3,14 +3,11 @@
 use super::fake::Node;
 use super::{stderr, stdout};
 use ledger::Ledger;
-use license::{Command, DATA_VERSION};
 
 #[test]
 fn a_user_is_erased_after_a_confirmation() {
     let node = Node::with_account();
     let run = |line: &str| node.run(&Vec::from_iter(line.split(' ')));
-    assert!(stderr(&run("privacy erase ann --yes").failure()).contains("ha upgrade --finish"));
-    node.ledger.must(Command::UseDataVersion { version: DATA_VERSION });
     assert_eq!(stdout(&run("privacy erase ann").success()), "No record names ann. Nothing was erased.\n");
     run("rules cap ENH ann 1").success();
     let is_in_events = || node.ledger.state().events(0).any(|event| event.message.contains("user ann"));

@@ -59,7 +59,6 @@ fn a_secret_that_names_a_file_is_refused() {
 #[test]
 fn no_url_takes_a_login() {
     let node = Node::with_account();
-    node.finish_upgrade();
     add_vendor(&node, "Acme");
     for (line, advice) in [
         ("settings set proxy http://ann:hunter2@a.example:3128", "proxy-login"),
@@ -94,9 +93,8 @@ fn login_at_central(node: &Node, mock: &Mock, root: &[u8]) -> Option<String> {
 
 #[test]
 fn a_stored_login_moves_out_of_its_url_and_keeps_working() {
-    let node = Node::active();
+    let node = Node::upgrading();
     node.run(&["init"]).success();
-    node.ledger.must(Command::UseDataVersion { version: 11 });
     let root = add_vendor(&node, "Acme");
     let mock = Mock::start(&node);
     let url = format!("https://{}", mock.address);
@@ -146,7 +144,6 @@ fn a_stored_login_moves_out_of_its_url_and_keeps_working() {
 #[test]
 fn the_bundle_masks_users_and_hosts_in_alerts() {
     let node = Node::with_account();
-    node.finish_upgrade();
     let token = json(&node, &["token", "create"])["token"].as_str().unwrap().to_owned();
     node.register(&token, "anns-laptop", Some("anns-laptop"), 1);
     // The same device with another key.
@@ -165,6 +162,7 @@ fn the_bundle_masks_users_and_hosts_in_alerts() {
         certificate,
         devices: Vec::new(),
         former_key: None,
+        first_request: None,
     });
     let alerts = json(&node, &["alert", "list"]).to_string();
     assert!(alerts.contains("anns-laptop"), "{alerts}");
@@ -188,7 +186,6 @@ fn token_create_prints_its_secret_only_to_a_terminal_or_on_request() {
 #[test]
 fn connect_does_not_replace_a_revoked_token() {
     let node = Node::with_account();
-    node.finish_upgrade();
     let vendor = VendorString::new("https://central.example", &add_vendor(&node, "Acme"));
     let invitation = Invitation::new(vendor, RegistrationCode::generate(), "S", "V").to_string();
     let connect = ["connect", "--offline", &invitation];

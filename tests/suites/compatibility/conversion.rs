@@ -63,7 +63,7 @@ fn site_of_0_6_0(name: &str) -> (&'static Release, Site) {
 
 #[test]
 fn only_the_data_of_the_last_release_runs_without_a_conversion() {
-    assert_eq!(store::OLDEST_DATA_VERSION, versions::last_released());
+    assert_eq!(license::OLDEST_DATA_VERSION, versions::last_released());
 }
 
 #[test]
@@ -94,7 +94,10 @@ fn a_single_server_converts_from_its_log_alone_and_again_from_the_original() {
     let damage = "for file in primary-node/raft/image/*/db; do head -c 9000 /dev/urandom >$file; done";
     assert!(Command::new("sh").args(["-ec", damage]).current_dir(site.path("")).status().unwrap().success());
     site.play("start central primary-node\nuntil cluster=standalone ha status\nuntil upgrade=null ha status");
-    release.holds("shown-hosting.txt", &data::shown(&mut site, "hosting"));
+    let mut pinned = release.facts("shown-hosting.txt");
+    // Replayed events have today's words.
+    pinned.retain(|fact| !(fact.starts_with("event list") && fact.contains(".message = ")));
+    assert_eq!(broken(&pinned, &data::shown(&mut site, "hosting")), [""; 0]);
 
     site.play(
         "virtual-account create Later --account TEST

@@ -109,13 +109,16 @@ pub fn assert_has_all_tables(site: &Site) {
     // The same commands pin the clock of a queue that has served a turn, and the start of an upgraded site's history.
     let queue_clocks = 66;
     let history_start = 67;
+    // From version 12 on, an alert contains its values.
+    let alert_values = 64;
     // The commands of version 12 pin the advertised addresses, and the notes that follow a job after a second.
     let addresses = [68, 69];
     assert_eq!(
         Vec::from_iter(filled.into_iter().filter(|table| !addresses.contains(table))),
         (1..=kinds)
             .filter(|table| !overflow.contains(table) && !transient.contains(table) && !addresses.contains(table))
-            .filter(|table| ![separate_waits, used_hosts, machines, queue_clocks, history_start].contains(table))
+            .filter(|table| ![separate_waits, used_hosts, machines, alert_values, queue_clocks, history_start]
+                .contains(table))
             .collect::<Vec<_>>(),
         "story.txt must leave a record in each table"
     );

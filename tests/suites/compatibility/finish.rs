@@ -21,7 +21,7 @@ fn upgraded() -> (Site, String) {
 fn assert_copy_from_before(site: &Site) {
     let files = NODES.map(|node| site.path(node).join("backups/before-upgrade.backup"));
     let copy = files.iter().find_map(|file| std::fs::File::open(file).ok()).expect("a copy from before the upgrade");
-    assert_eq!(backup::Backup::read("", copy).unwrap().state.data_version(), store::OLDEST_DATA_VERSION);
+    assert_eq!(backup::Backup::read("", copy).unwrap().state.data_version(), license::OLDEST_DATA_VERSION);
     assert!(!site.path("witness/backups").exists());
 }
 
@@ -39,7 +39,7 @@ fn refused(site: &mut Site, line: &str, why: &str) {
 #[test]
 fn the_operator_finishes_an_upgrade_and_no_log_keeps_its_old_entries() {
     let (mut site, _) = upgraded();
-    until_purged(&site, store::OLDEST_DATA_VERSION);
+    until_purged(&site, license::OLDEST_DATA_VERSION);
     refused(&mut site, "ha upgrade --finish", "only by restoring a backup");
     refused(&mut site, "@witness ha upgrade --finish --yes", "a witness cannot make changes");
     site.play("ha upgrade --finish --dry-run\nstop witness\nuntil upgrade.waits_for.0=witness ha status");

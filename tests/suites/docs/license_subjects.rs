@@ -10,7 +10,7 @@ use syn::{ImplItem, Item};
 const EXCEPTIONS: [(&str, &str); 4] =
     [("accounts", "synchronization"), ("history", "accounts"), ("products", "seats"), ("terms", "synchronization")];
 /// The modules that name every subject.
-const FRAME: [&str; 4] = ["state", "command", "messages", "frozen"];
+const FRAME: [&str; 5] = ["state", "command", "messages", "frozen", "former"];
 
 struct File {
     /// Within the crate, as in `pools/supply.rs`.
@@ -55,7 +55,9 @@ fn files() -> Vec<File> {
 
 fn subjects() -> Vec<String> {
     let root = std::fs::read_to_string(top().join("src/base/license/lib.rs")).unwrap();
-    root.lines().filter_map(|line| Some(line.strip_circumfix("mod ", ';')?.to_owned())).collect()
+    root.lines()
+        .filter_map(|line| Some(line.trim_start_matches("pub ").strip_circumfix("mod ", ';')?.to_owned()))
+        .collect()
 }
 
 #[test]
@@ -103,7 +105,16 @@ fn effects_are_only_in_the_apply_module_of_a_subject() {
 
 #[test]
 fn only_the_supply_of_a_pool_reads_when_its_terms_end() {
-    let others = files().into_iter().filter(|file| !["terms", "frozen"].contains(&&*file.subject));
+    let others = files().into_iter().filter(|file| !["terms", "frozen", "former"].contains(&&*file.subject));
     let readers = others.filter(|file| file.code().contains("term . end"));
     assert_eq!(readers.map(|file| file.path).collect::<Vec<_>>(), ["pools/supply.rs"]);
+}
+
+#[test]
+fn no_rule_uses_the_door_or_asks_for_a_version() {
+    for file in files().iter().filter(|file| file.subject != "former") {
+        assert!(!file.named_modules().contains(&"former".into()), "{} uses `former`", file.path);
+        let may_ask = ["version.rs", "command/version.rs", "server/apply/mod.rs"].contains(&&*file.path);
+        assert!(may_ask || !file.code().contains(". data_version"), "{} must ask `is_upgraded`", file.path);
+    }
 }

@@ -3,13 +3,11 @@
 use super::resave::powershell;
 use crate::cli::fake::Node;
 use crate::cli::{stderr, stdout};
-use license::{Command, DATA_VERSION};
 use raft::Ledger;
 
 #[test]
 fn a_rule_file_keeps_the_members_that_it_does_not_own() {
     let node = Node::with_account();
-    node.ledger.must(Command::UseDataVersion { version: DATA_VERSION });
     let run = |line: &str| stdout(&node.run(&Vec::from_iter(line.split(' '))).success());
     let path = node.dir.path().join("rules.toml");
     let with_file = |verb: &str, option: &str, text: &str| {
@@ -50,7 +48,6 @@ fn a_rule_file_keeps_the_members_that_it_does_not_own() {
 #[test]
 fn members_are_read_from_excel_in_unicode_but_not_in_a_code_page() {
     let node = Node::with_account();
-    node.ledger.must(Command::UseDataVersion { version: DATA_VERSION });
     let path = node.dir.path().join("members.csv");
     let set = |file: &[u8]| {
         std::fs::write(&path, file).unwrap();

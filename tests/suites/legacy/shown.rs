@@ -110,8 +110,11 @@ fn differences(command: &str, words: Words, old: &Value, new: &Value) -> Vec<Str
         let worded = is_reworded && ["message", "action", "detail", "hash"].contains(&name.as_str());
         // The end of a term can now come before the regular time.
         let is_earlier = name == "next_synchronization" && now.is_string() && now.as_str() < value.as_str();
+        // Today's history keeps the name of a deleted account.
+        let is_remembered = words == Words::Today && command == "event list" && name == "account" && value.is_null();
         if !present.is_empty()
             && !is_earlier
+            && !is_remembered
             && !(worded && (command != "audit export" || name != "action"))
             && !same(command, words, value, now)
         {

@@ -39,12 +39,12 @@ fn terms_that_end_raise_an_alert_before_and_after_unless_renewed() {
     let told = alert(&rig, AlertKind::LicensesExpiring).unwrap();
     assert_eq!((told.key.source.as_str(), told.severity), ("one/Default/BASE", Severity::Minor));
     assert_eq!((told.due, told.account), (Some(Millis(START + 100 * DAY)), Some(account)));
-    assert_eq!(told.message, "Virtual account \"Default\" will have 2 fewer of \"License BASE\": their term ends.");
+    assert!(told.message.starts_with("The subscription for 2 ") && told.message.contains(" in Default expires on "));
     on_day(&mut rig, 100);
     assert_eq!(alert(&rig, AlertKind::LicensesExpiring), None);
     let told = alert(&rig, AlertKind::LicensesExpired).unwrap();
     assert_eq!((told.key.source.as_str(), told.severity), ("one/Default/BASE", Severity::Major));
-    assert_eq!(told.message, "Virtual account \"Default\" has 2 fewer of \"License BASE\" since their term ended.");
+    assert!(told.message.starts_with("The subscription for 2 ") && told.message.contains(" in Default expired on "));
     on_day(&mut rig, 189);
     assert!(alert(&rig, AlertKind::LicensesExpired).is_some());
     on_day(&mut rig, 190);
@@ -101,7 +101,10 @@ fn an_overdue_synchronization_becomes_major_after_90_days() {
     on_day(&mut rig, 90);
     let worse = rig.state.alert(&told.key).unwrap();
     assert_eq!((worse.severity, &worse.acknowledged, worse.raised), (Severity::Major, &None, told.raised));
-    assert_eq!(worse.message, "The account has not synchronized with central for 90 days.");
+    assert_eq!(
+        worse.message,
+        "Account \"one\" has not synchronized with central for 90 days, so central may refuse this server."
+    );
     assert_eq!(rig.state.events(0).filter(|e| e.kind == "synchronization-overdue").count(), 2);
     rig.run(Command::BeginSync { account });
     rig.run(complete(account, 1, catalog(1)));
@@ -135,7 +138,9 @@ fn silent_products_raise_one_alert_for_their_virtual_account() {
     let first = "UDI_PID:PI-SOFTWARE;UDI_SN:SN1;";
     assert_eq!(
         told.message,
-        format!("2 product instances of \"Lab\" did not connect for 35 days. The first one is {first}.")
+        format!(
+            "2 product instances in Lab did not connect for 35 days, and still hold their licenses. The first one is {first}."
+        )
     );
     let release = rig.state.instance(ids[0]).unwrap().lapses_at().0 / DAY + 1;
     assert_eq!(told.due, Some(Millis(release * DAY)));
@@ -148,7 +153,7 @@ fn silent_products_raise_one_alert_for_their_virtual_account() {
     rig.run(Command::RenameVirtualAccount { va: lab, name: "Field".into() });
     let told = alert(&rig, AlertKind::FailedToConnect).unwrap();
     assert_eq!(told.key.source, "one/Field");
-    assert!(told.message.starts_with("1 product instance of \"Field\""), "{}", told.message);
+    assert!(told.message.starts_with("1 product instance in Field"), "{}", told.message);
     assert_eq!(rig.state.past_alerts(0).count(), 1, "a new name does not clear the alert");
 
     // After 90 days, its authorization has lapsed too.
@@ -184,7 +189,7 @@ fn a_certificate_that_is_not_renewed_raises_an_alert_though_the_product_connects
     assert_eq!(alert(&rig, AlertKind::FailedToRenew), None);
     call(&mut rig, 11);
     let told = alert(&rig, AlertKind::FailedToRenew).unwrap();
-    assert!(told.message.starts_with("1 product instance of"), "{}", told.message);
+    assert!(told.message.starts_with("1 product instance in"), "{}", told.message);
     assert_eq!(told.due, Some(Millis(ends(&rig, short) / DAY * DAY)));
     let certificate = IdCertificate { not_after: Millis(rig.now + CERTIFICATE_LIFE), ..rig.certificate(1) };
     rig.numbered(short, 9, InstanceAction::RenewCertificate { certificate });
@@ -250,7 +255,7 @@ fn the_history_of_alerts_keeps_only_the_newest() {
     for n in 0..MAX_PAST_ALERTS + 20 {
         let (severity, message, action) = (Severity::Major, "full".into(), "make room".into());
         let (account, raised, due, acknowledged) = (None, Millis(0), None, None);
-        let alert = Alert { key: key(n), severity, account, raised, due, message, action, acknowledged };
+        let alert = Alert { key: key(n), severity, account, raised, due, message, action, acknowledged, values: None };
         run(&mut state, Command::RaiseAlert { alert });
         records = run(&mut state, Command::ClearAlert { key: key(n) });
     }

@@ -28,7 +28,7 @@ fn groups(state: &State, kinds: &[AlertKind]) -> Vec<(usize, String)> {
 }
 
 fn raise(pool: &mut JobPool, source: &str, values: AlertValues) {
-    pool.run(NewAlert::new(source, Severity::Major, values).command(&pool.state));
+    pool.run(NewAlert::new(source, Severity::Major, values).command());
 }
 
 #[test]
@@ -36,16 +36,13 @@ fn a_subscription_is_one_cause_before_and_after_it_expires() {
     let kinds = [AlertKind::LicensesExpiring, AlertKind::LicensesExpired, AlertKind::InsufficientLicenses];
     let day = END.last_day();
     let stop = END.plus(ENFORCE_AFTER).day();
-    // The alerts of an older version get their values when the upgrade is finished.
-    for version in [10, DATA_VERSION] {
+    // The alerts of the last release keep their values when the upgrade is finished.
+    for version in [OLDEST_DATA_VERSION, DATA_VERSION] {
         let mut pool = subscribed(version, [2; 5]);
         pool.pass(90 * Millis::DAY);
-        if version == DATA_VERSION {
-            let warning = format!(
-                "The subscription for 5 licenses expires on {day}. Without a renewal, products stop on {stop}."
-            );
-            assert_eq!(groups(&pool.state, &kinds), [(5, warning)]);
-        }
+        let warning =
+            format!("The subscription for 5 licenses expires on {day}. Without a renewal, products stop on {stop}.");
+        assert_eq!(groups(&pool.state, &kinds), [(5, warning)]);
         pool.pass(12 * Millis::DAY);
         pool.run(Command::UseDataVersion { version: DATA_VERSION });
 
@@ -73,7 +70,6 @@ fn an_unreachable_central_is_one_cause_for_all_accounts_and_what_they_miss() {
     let mut rig = Rig::initialized();
     let accounts = ["one", "two", "three"].map(|name| rig.active_account(name, catalog(1)));
     let mut pool = JobPool { state: rig.state, now: START, va: VirtualAccountId(0), license: LicenseId(0) };
-    pool.run(Command::UseDataVersion { version: DATA_VERSION });
     let kinds = [AlertKind::SynchronizationFailed, AlertKind::SynchronizationOverdue];
     pool.pass(40 * Millis::DAY);
     assert_eq!(groups(&pool.state, &kinds).len(), 3, "nothing says yet that they have one cause");

@@ -2,7 +2,6 @@
 
 use fixtures::rig::*;
 use license::*;
-use std::assert_matches;
 
 fn about(rig: &Rig, subject: Subject) -> Vec<&str> {
     rig.state.events(0).filter(|event| event.is_about(subject)).map(|event| event.kind.as_str()).collect()
@@ -36,7 +35,7 @@ fn events_name_what_they_are_about() {
     let labelled = rig.state.events(0).find(|event| event.kind == "license-labelled").unwrap();
     assert_eq!(
         (labelled.message.as_str(), labelled.actor.as_str()),
-        ("The labels of \"License BASE\" are voice.", "admin")
+        ("License BASE now has the label voice.", "admin")
     );
 }
 
@@ -50,9 +49,13 @@ fn a_changed_contact_of_an_account_is_an_event() {
     }
     let events = rig.state.events(0).filter(|event| event.kind == "account-contact-changed");
     let said: Vec<_> = events.map(|event| event.message.as_str()).collect();
-    assert_eq!(said, ["The contact of account \"one\" is Ann, 555 0100.", "Account \"one\" has no contact any more."]);
+    assert_eq!(
+        said,
+        ["The contact of account \"one\" is Ann, 555 0100.", "The contact of account \"one\" was removed."]
+    );
     let entry = rig.state.audit(0).last().unwrap();
-    assert_eq!((entry.action.as_str(), entry.detail.as_str()), ("account-contact", "one: "));
+    assert_eq!(entry.action, "account-contact");
+    assert!(entry.detail.starts_with("one") && entry.detail.contains("Ann, 555 0100"), "{}", entry.detail);
     assert_eq!(rig.refused(set(&"x".repeat(MAX_TEXT + 1))), Reason::Invalid);
     let nowhere = Command::SetContact { account: AccountId(999), contact: String::new() };
     assert_eq!(rig.refused(nowhere), Reason::NotFound);
@@ -167,13 +170,7 @@ fn each_end_of_all_sessions_has_a_later_time() {
 #[test]
 fn two_user_names_cannot_differ_only_in_case() {
     let mut rig = Rig::initialized();
-    let mut apply = |command| {
-        let request = Request { id: None, actor: "admin".into(), command };
-        rig.state.apply(Stamp::at(Millis(rig.now)), &request, &mut Changes::new())
-    };
-    apply(Command::UseDataVersion { version: DATA_VERSION });
-    let outcome = apply(Command::CreateUser { user: user("Admin") });
-    assert_matches!(outcome, Outcome::Refused(Refusal { reason: Reason::Exists, .. }));
+    assert_eq!(rig.refused(Command::CreateUser { user: user("Admin") }), Reason::Exists);
 }
 
 /// A state that is checked only on request, because these tests need many commands.
@@ -188,11 +185,6 @@ impl Busy {
         Self { start: state.clone(), state, changes: Changes::new() }
     }
 
-    fn upgraded(mut self) -> Self {
-        self.run(0, UPKEEP, Command::UseDataVersion { version: 4 });
-        self
-    }
-
     fn run(&mut self, day: u64, actor: &str, command: Command) {
         let request = Request { id: None, actor: actor.into(), command };
         let outcome = self.state.apply(Stamp::at(Millis(START + day * Millis::DAY)), &request, &mut self.changes);
@@ -200,7 +192,13 @@ impl Busy {
     }
 
     fn note(&mut self, times: u64, actor: &str, kind: &str) {
-        let event = NewEvent { severity: Severity::Minor, account: None, kind: kind.into(), message: String::new() };
+        let event = NewEvent {
+            severity: Severity::Minor,
+            account: None,
+            kind: kind.into(),
+            message: String::new(),
+            values: None,
+        };
         (0..times).for_each(|_| self.run(0, actor, Command::NoteEvent { event: event.clone() }));
     }
 
@@ -220,7 +218,7 @@ impl Busy {
 
 #[test]
 fn events_and_audit_entries_outlive_their_rings_until_their_time_is_over() {
-    let mut busy = Busy::new(Rig::initialized().state).upgraded();
+    let mut busy = Busy::new(Rig::initialized().state);
     let after = busy.state.meta().last_event;
     let kept = [
         ("ann", "seat-freed"),
@@ -251,7 +249,7 @@ fn events_and_audit_entries_outlive_their_rings_until_their_time_is_over() {
 
 #[test]
 fn too_many_refusals_push_out_only_refusals() {
-    let mut busy = Busy::new(Rig::initialized().state).upgraded();
+    let mut busy = Busy::new(Rig::initialized().state);
     busy.note(1, "ann", "license-transferred");
     let room = MAX_EVENTS + MAX_OLD_EVENTS as u64;
     busy.note(room + 1, "instance 1", "license-refused");
@@ -260,19 +258,6 @@ fn too_many_refusals_push_out_only_refusals() {
         (count("license-transferred"), count("license-refused"), busy.missing()),
         (1, room, vec![Topic::Refusals])
     );
-}
-
-#[test]
-fn older_data_keeps_only_its_ring_and_its_loss_is_known_after_the_upgrade() {
-    let mut busy = Busy::new(Rig::initialized().state);
-    busy.note(MAX_EVENTS + 1, "ann", BACKUP_SAVED);
-    busy.run(0, UPKEEP, Command::UseDataVersion { version: 3 });
-    assert!(
-        busy.changes.iter().all(|key| *key < RecordKey::OldEvent(EventSeq(0)))
-            && busy.state.meta().events_lost.is_none()
-    );
-    assert_eq!(busy.missing(), Topic::EVENTS);
-    assert_eq!(busy.upgraded().missing(), Topic::EVENTS);
 }
 
 #[test]
@@ -296,8 +281,7 @@ fn removed_reporters_leave_their_sums_and_silent_ones_and_deleted_places_are_for
             })
         });
     let mut busy =
-        Busy::new(State::from_records(rig.state.records().chain(reporters.map(|record| (record.key(), record)))))
-            .upgraded();
+        Busy::new(State::from_records(rig.state.records().chain(reporters.map(|record| (record.key(), record)))));
     let report = Report {
         udi: udi("back"),
         key_hash: [0; 32],

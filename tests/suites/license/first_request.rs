@@ -60,23 +60,18 @@ impl Job {
         command
     }
 
-    fn request(&self, instance: InstanceId, host: Option<&str>) -> Command {
+    fn request(&self, host: Option<&str>) -> FirstRequest {
         let sender = Sender {
             user: self.user.into(),
             waits: self.waits,
             seats: Some(Vec::new()),
             borrow_days: self.borrows.then_some(1),
+            address: Some("192.0.2.7".into()),
+            host: host.map(String::from),
+            enforces: self.enforces,
             ..Sender::default()
         };
-        let action = authorize(&[(self.tag, self.count)]);
-        let mut command = Command::Numbered { instance, number: 1, digest: [1; 32], action, sender };
-        if self.enforces {
-            command = Command::Enforcing { command: command.into() };
-        }
-        if let Some(host) = host {
-            command = Command::WithHost { host: host.into(), command: command.into() };
-        }
-        Command::WithSource { address: "192.0.2.7".into(), command: command.into() }
+        FirstRequest { number: 1, digest: [1; 32], action: authorize(&[(self.tag, self.count)]), sender }
     }
 }
 
@@ -101,14 +96,18 @@ proptest! {
             let mut expected = apply(&mut separate, now, job.registration(now));
             if let Outcome::Registered(Registered { instance, repeated: false, .. }) = expected {
                 let host = job.host.filter(|host| separate.needs_host(instance, host));
-                match apply(&mut separate, now, job.request(instance, host)) {
+                let FirstRequest { number, digest, action, sender } = job.request(host);
+                match apply(&mut separate, now, Command::Numbered { instance, number, digest, action, sender }) {
                     Outcome::Refused(_) => prop_assert!(job.borrows),
                     authorized => expected = authorized,
                 }
             }
 
-            let (registration, request) = (job.registration(now).into(), job.request(InstanceId(0), job.host).into());
-            prop_assert_eq!(apply(&mut pool.state, now, Command::WithFirstRequest { registration, request }), expected);
+            let mut both = job.registration(now);
+            if let Command::Register { first_request, .. } = &mut both {
+                *first_request = Some(job.request(job.host).into());
+            }
+            prop_assert_eq!(apply(&mut pool.state, now, both), expected);
             prop_assert!(pool.state == separate);
         }
     }

@@ -10,9 +10,9 @@ impl Server {
     /// The request of a checkout, with the dates that the product port adds.
     fn check_out_as(&mut self, product: usize, usage: &[(&str, u64)], waits: bool) -> Authorization {
         let (instance, number) = (self.products[product], self.number(product) + 1);
-        let sender = Sender { waits, ..holding(0) };
+        let sender = Sender { waits, enforces: true, ..holding(0) };
         let request = Command::Numbered { instance, number, digest: [0; 32], action: authorize(usage), sender };
-        let mut authorization = granted(self.run(Command::Enforcing { command: request.into() }));
+        let mut authorization = granted(self.run(request));
         self.state.add_enforced_dates(self.state.instance(instance).unwrap(), &mut authorization);
         authorization
     }

@@ -3,7 +3,6 @@
 use super::policy::{Server, because, holding, seats, short};
 use fixtures::rig::*;
 use license::*;
-use proptest::prelude::*;
 use std::assert_matches;
 
 const fn queued(place: u64) -> (u64, Option<Denial>) {
@@ -35,7 +34,7 @@ impl Server {
 
     fn for_jobs(at_once: u64) -> Self {
         let mut server = Self { token: [77; 32], ..Self::with(seats()) };
-        server.run(Command::ForJobs { command: create_token(server.vas[0], server.token, 30, at_once, false).into() });
+        server.run(for_jobs(create_token(server.vas[0], server.token, 30, at_once, false)));
         server
     }
 
@@ -217,31 +216,4 @@ fn thousands_of_jobs_leave_only_their_sums() {
 #[ignore = "long: three million commands"]
 fn a_million_jobs_leave_only_their_sums() {
     jobs_leave_only_sums(1_000_000);
-}
-
-proptest! {
-    #![proptest_config(ProptestConfig::with_cases(if std::env::var_os("LICRAFT_TEST_ALL").is_some() { 64 } else { 8 }))]
-
-    #[test]
-    fn the_queue_of_version_4_agrees_with_a_plain_list(steps in prop::collection::vec((0..4_usize, 0..8_u64, 0..6), 60)) {
-        let (mut server, mut held, mut list) = (Server::of_version(4, seats()), [0; 4], Vec::<(usize, u64)>::new());
-        for (product, count, how) in steps {
-            let again = list.iter().find(|(other, _)| *other == product && how < 3).map(|(_, count)| *count);
-            let (count, waits) = (again.unwrap_or(count), how % 5 > 0);
-            list.retain(|wish| wish.0 != product || wish.1 == count);
-            let at = list.iter().take_while(|(other, _)| *other != product).count();
-            let owed: u64 = list[..at].iter().map(|(other, count)| count - held[*other]).sum();
-            let fits = count <= held[product] || held.iter().sum::<u64>() + owed + count - held[product] <= 10;
-            prop_assert!(again.is_none() || (server.places()[product] == 0) == fits);
-            list.retain(|(other, _)| *other != product);
-            let (has, why) = if waits { server.wait(product, count, "") } else { server.ask(product, count) };
-            if fits {
-                held[product] = count;
-            } else if waits {
-                list.insert(at, (product, count));
-                prop_assert_eq!(why, queued(at as u64 + 1).1);
-            }
-            prop_assert_eq!((has, server.state.waiters().count()), (held[product], list.len()));
-        }
-    }
 }

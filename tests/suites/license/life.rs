@@ -123,11 +123,7 @@ fn a_product_may_enforce_90_days_after_its_first_shortage_and_compliance_clears_
     assert_eq!(rig.state.authorization(instance).unwrap().enforce_from, None);
     assert_eq!(renewed(&mut rig, 9), (true, None));
     pass(&mut rig, days(25));
-    assert_eq!(
-        renewed(&mut rig, 10),
-        (false, Some(Millis(rig.now).plus(days(90)))),
-        "from the time when the server noticed it"
-    );
+    assert_eq!(renewed(&mut rig, 10), (false, end.map(|end| end.plus(days(90)))), "from the end of the term");
 }
 
 #[test]
@@ -205,7 +201,7 @@ fn a_device_keeps_its_location_when_it_registers_again() {
     rig.run(Command::SetLocation { instance: first, location: "Berlin, rack 7".into() });
     let entry = rig.state.audit(0).last().unwrap();
     assert_eq!(entry.action, "instance-location");
-    assert!(entry.detail.ends_with("of one/Default: Berlin, rack 7"), "{}", entry.detail);
+    assert!(entry.detail.contains("of one/Default") && entry.detail.contains("Berlin, rack 7"), "{}", entry.detail);
 
     let other = rig.token(va, 0, false);
     let second = rig.registered(other, 1, 1).instance;

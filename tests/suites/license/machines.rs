@@ -18,9 +18,8 @@ fn request(server: &Server, product: usize, count: u64, sender: Sender) -> Comma
 }
 
 fn ask_on(server: &mut Server, product: usize, machine: &str, count: u64, sender: Sender) -> (u64, Option<Denial>) {
-    let command = request(server, product, count, sender);
-    let options = CommandOptions { machine: Some(machine.into()), ..CommandOptions::default() };
-    short(&granted(server.run(server.state.command_with(command, options))))
+    let command = request(server, product, count, Sender { machine: Some(machine.into()), ..sender });
+    short(&granted(server.run(command)))
 }
 
 fn borrowing() -> Sender {
@@ -43,9 +42,8 @@ fn a_returned_seat_becomes_a_lease_before_a_waiter_can_take_it() {
     let mut server = Server::with(Policy { borrow_days: Some(30), ..seats() });
     server.ask_as(0, &[("BASE", 10)], borrowing());
     server.ask_as(1, &[("BASE", 1)], Sender { waits: true, ..holding(0) });
-    let command = request(&server, 0, 10, holding(0));
-    let options = CommandOptions { ends_borrowing: true, ..CommandOptions::default() };
-    assert_eq!(short(&granted(server.run(server.state.command_with(command, options)))), (10, None));
+    let command = request(&server, 0, 10, Sender { ends_borrowing: true, ..holding(0) });
+    assert_eq!(short(&granted(server.run(command))), (10, None));
     let holder = server.state.instance(server.products[0]).unwrap();
     assert_eq!((holder.borrowed().count(), holder.leased().count(), holder.away_until), (0, 1, Millis(0)));
     assert_eq!(server.state.waiters().count(), 1);

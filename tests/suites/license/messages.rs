@@ -3,13 +3,18 @@
 use super::privacy::{erase, run_checked};
 use fixtures::rig::*;
 use fixtures::samples::{self, ADDRESS, HOST, USER, VIRTUAL_ACCOUNT};
-use fixtures::workloads::JobPool;
+use fixtures::workloads::{JobPool, TAG};
 use license::*;
+use std::assert_matches;
 
 /// A server with an event of each kind in the virtual account of the samples, and a cleared alert and a notice of each
 /// kind that a node can raise.
 fn server() -> (JobPool, VirtualAccountId) {
-    let mut pool = JobPool::new(1);
+    server_of_version(DATA_VERSION)
+}
+
+fn server_of_version(version: u64) -> (JobPool, VirtualAccountId) {
+    let mut pool = JobPool::of_version(version, 1);
     let account = pool.state.virtual_account(pool.va).unwrap().account;
     let Outcome::Created(id) = pool.run(Command::CreateVirtualAccount { account, name: VIRTUAL_ACCOUNT.into() }) else {
         panic!()
@@ -23,15 +28,15 @@ fn server() -> (JobPool, VirtualAccountId) {
             account: Some(account),
             kind: values.kind().into(),
             message: String::new(),
+            values: Some(values.into()),
         };
-        let options = CommandOptions { event: Some(values.into()), ..CommandOptions::default() };
-        pool.run(pool.state.command_with(Command::NoteEvent { event }, options));
+        pool.run(Command::NoteEvent { event });
     }
     for values in samples::alerts(va) {
         // A node's kind stands in for those that only the state can raise.
         let mut alert = NewAlert::new("sample", Severity::Major, values).of_account(account);
         alert.key.kind = AlertKind::DiskSpace;
-        pool.run(alert.command(&pool.state));
+        pool.run(alert.command());
         pool.run(Command::ClearAlert { key: alert.key });
     }
     (pool, va)
@@ -43,12 +48,11 @@ fn everything(state: &State) -> String {
     let events = state
         .events(0)
         .map(|event| format!("{} {:?}", event.message, event.values.as_ref().map(|values| values.json())));
-    let past = state.past_alerts(0).map(|past| state.cleared_view(past));
-    let notices =
-        state.receivers().flat_map(|receiver| state.waiting(receiver)).map(|notice| state.notice_view(notice));
-    let alerts = past
-        .chain(notices)
-        .map(|view| format!("{} {} {:?}", view.message, view.action, view.values.map(AlertValues::json)));
+    let past = state.past_alerts(0).map(|past| &past.alert);
+    let notices = state.receivers().flat_map(|receiver| state.waiting(receiver)).map(|notice| &notice.alert);
+    let alerts = past.chain(notices).map(|alert| {
+        format!("{} {} {:?}", alert.message, alert.action, alert.values.as_deref().map(AlertValues::json))
+    });
     Vec::from_iter(records.chain(events).chain(alerts)).join("\n")
 }
 
@@ -56,15 +60,14 @@ fn everything(state: &State) -> String {
 fn no_sentence_is_stored_and_each_comes_back_when_it_is_read() {
     let (mut pool, va) = server();
     let open = NewAlert::new("a", Severity::Major, AlertValues::BackupOutdated {});
-    let command = open.command(&pool.state);
+    let command = open.command();
     run_checked(&mut pool, command);
 
     let stored = Vec::from_iter(pool.state.records().map(|(_, record)| format!("{record:?}"))).join("\n");
     let alerts = samples::alerts(va).into_iter().map(|values| values.text());
     for sentence in samples::events(va).iter().map(EventValues::message).chain(alerts.map(|text| text.message)) {
-        // The others were stored before the version was raised, or are nothing but a diagnosis.
-        let is_old = pool.state.events(0).any(|event| event.values.is_none() && event.message == sentence);
-        assert!(is_old || sentence.starts_with("Sample") || !stored.contains(&sentence), "{sentence}");
+        // Some are nothing but a diagnosis.
+        assert!(sentence.starts_with("Sample") || !stored.contains(&sentence), "{sentence}");
         assert!(sentence.ends_with('.') || sentence == "Sample", "{sentence}");
         assert!(!sentence.contains("..") && !sentence.contains("  "), "{sentence}");
     }
@@ -111,10 +114,9 @@ fn a_reader_of_one_virtual_account_learns_of_no_other() {
     let named = |rights: &Rights| {
         let values = |event| rights.event_values(event, state).map(|values| values.json());
         let events = state.events(0).map(|event| format!("{} {:?}", rights.event_text(event, state), values(event)));
-        let alerts =
-            state.past_alerts(0).map(|past| state.cleared_view(past)).filter(|view| rights.sees_view(*view, state));
+        let alerts = state.past_alerts(0).map(|past| &past.alert).filter(|alert| rights.sees_alert(alert, state));
         let count = |texts: Vec<String>| texts.iter().filter(|text| text.contains(VIRTUAL_ACCOUNT)).count();
-        (count(events.collect()), count(alerts.map(|view| view.message.clone()).collect()))
+        (count(events.collect()), count(alerts.map(|alert| alert.message.clone()).collect()))
     };
 
     assert_eq!(named(&reader(pool.va)), (0, 0));
@@ -139,22 +141,118 @@ fn a_stored_transfer_that_cannot_be_split_names_neither_side() {
     );
 }
 
+/// A command of each kind with fields that data version 11 stores beside it.
+fn commands_with_options(pool: &mut JobPool) -> Vec<Command> {
+    let va = pool.va;
+    let account = pool.state.virtual_account(va).unwrap().account;
+    let instance = pool.start("desk", "");
+    let Outcome::SyncBegun { seq } = pool.run(Command::BeginSync { account }) else { panic!() };
+    let Outcome::Created(revoked) = pool.run(create_token(va, [8; 32], 30, 0, false)) else { panic!() };
+    pool.run(Command::RevokeToken { token: TokenId(revoked) });
+    pool.run(create_token(va, [6; 32], 30, 0, false));
+
+    let sender = Sender {
+        seats: Some(Vec::new()),
+        address: Some("192.0.2.7".into()),
+        host: Some("lab".into()),
+        machine: Some("machine".into()),
+        enforces: true,
+        ends_borrowing: true,
+        ..Sender::default()
+    };
+    let (number, digest, action) = (1, [1; 32], authorize(&[(TAG, 1)]));
+    let certificate = Rig::new().certificate(77);
+    let mut registration = register([6; 32], 77, certificate.clone());
+    if let Command::Register { first_request, .. } = &mut registration {
+        *first_request = Some(FirstRequest { number, digest, action: action.clone(), sender: sender.clone() }.into());
+    }
+    let ends = TermEnds::from([(TAG.to_owned(), Vec::new())]);
+    let mut response = with_term_ends(ends.clone(), complete(account, seq, vec![JobPool::seats(TAG, 2)]));
+    if let Command::CompleteSync { lost_after, .. } = &mut response {
+        *lost_after = Some(0);
+    }
+    let token = for_jobs(without_expiry(held_by("ann", None, create_token(va, [9; 32], 30, 0, false))));
+    let record = pool.state.record(&RecordKey::VirtualAccount(va)).unwrap();
+    vec![
+        Command::Numbered { instance, number, digest, action, sender },
+        registration,
+        Command::Readmit {
+            former: InstanceId(999),
+            account,
+            udi: Udi::new("PI-SOFTWARE", "SN78"),
+            host_name: None,
+            product_type: "PI".into(),
+            software_version: "3.10".into(),
+            certificate,
+            devices: Vec::new(),
+            binding: Some(TokenBinding { user: "ann".into(), group: None, group_name: None }),
+        },
+        Command::NoteRejection {
+            token: TokenId(revoked),
+            requester: "pc9 at 192.0.2.9".into(),
+            host: "pc9".into(),
+            address: "192.0.2.9".into(),
+        },
+        EventValues::VendorAdded { vendor: Text::new("a") }.command(Severity::Minor),
+        NewAlert::new("a", Severity::Major, AlertValues::BackupOutdated {}).command(),
+        token.clone(),
+        with_term_ends(ends, activate(account, catalog(1))),
+        response,
+        Command::EraseUser { user: "ann".into(), records: Vec::new(), is_continued: false, hosts: vec!["pc9".into()] },
+        Command::SetVendor {
+            vendor: None,
+            name: "a".into(),
+            root: String::new(),
+            url: "https://a.example".into(),
+            adopted: Vec::new(),
+            root_hash: Some([3; 32]),
+        },
+        Command::IfUnchanged { record: record.into(), command: token.into() },
+    ]
+}
+
 #[test]
-fn options_are_one_wrapper_from_version_11_on_and_have_the_same_effect_before() {
-    let tokens = [10, DATA_VERSION].map(|version| {
+fn a_command_has_the_form_of_the_last_release_until_the_upgrade_is_finished_and_both_have_one_effect() {
+    for version in [OLDEST_DATA_VERSION, DATA_VERSION] {
         let mut pool = JobPool::of_version(version, 1);
-        let options =
-            CommandOptions { is_for_jobs: true, never_expires: true, user: "ann".into(), ..CommandOptions::default() };
-        let plain = create_token(pool.va, [9; 32], 30, 0, false);
-        let command = pool.state.command_with(plain.clone(), options.clone());
-        assert_eq!(matches!(&command, Command::WithOptions { command, .. } if **command == plain), version > 10);
-        assert_eq!(
-            (pool.state.knows(&command), command.parts()),
-            (Ok(()), (&plain, std::borrow::Cow::Borrowed(&options)))
-        );
-        let Outcome::Created(id) = pool.run(command) else { panic!() };
-        (pool.state.token(TokenId(id)).unwrap().clone(), pool.state.audit(0).last().unwrap().detail.clone())
-    });
-    assert_eq!(tokens[0], tokens[1]);
-    assert!(tokens[0].1.ends_with("(for jobs) (user ann) (no expiry)"), "{}", tokens[0].1);
+        for command in commands_with_options(&mut pool) {
+            let logged = pool.state.for_log(command.clone()).unwrap();
+            if version == OLDEST_DATA_VERSION {
+                assert_matches!(&logged, Command::WithOptions { .. });
+            } else {
+                assert_eq!(logged, command);
+            }
+            let [(expected, direct), (outcome, replayed)] = [command.clone(), logged].map(|command| {
+                let mut state = pool.state.clone();
+                let request = Request { id: None, actor: "admin".into(), command };
+                (state.apply(Stamp::at(Millis(pool.now)), &request, &mut Changes::new()), state)
+            });
+            assert_eq!(outcome, expected, "{command:?}");
+            assert!(replayed == direct, "{command:?}");
+        }
+    }
+}
+
+#[test]
+fn alerts_keep_their_values_before_and_after_the_upgrade() {
+    let (mut pool, _) = server_of_version(OLDEST_DATA_VERSION);
+    let open = NewAlert::new("a", Severity::Major, AlertValues::BackupOutdated {});
+    run_checked(&mut pool, open.command());
+    let alerts = |state: &State| {
+        let past = state.past_alerts(0).map(|past| &past.alert);
+        let notices = state.receivers().flat_map(|receiver| state.waiting(receiver)).map(|notice| &notice.alert);
+        Vec::from_iter(state.alerts().chain(past).chain(notices).cloned())
+    };
+    let has_table = |state: &State| state.records().any(|(_, record)| matches!(record, Record::AlertValues(_)));
+    let before = alerts(&pool.state);
+    assert!(before.iter().all(|alert| alert.values.is_some()) && has_table(&pool.state));
+
+    pool.state = State::from_records(pool.state.records());
+    assert_eq!(alerts(&pool.state), before);
+    run_checked(&mut pool, Command::UseDataVersion { version: DATA_VERSION });
+
+    let read = State::from_records(pool.state.records());
+    assert_eq!(alerts(&read), before);
+    assert!(!has_table(&read) && open.is_open(&read));
+    assert_eq!(read.check(), [""; 0]);
 }

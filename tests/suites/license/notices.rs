@@ -42,13 +42,23 @@ fn key(node: u64) -> AlertKey {
 fn raise(node: u64, severity: Severity) -> Command {
     let (key, message, action, raised) = (key(node), format!("Disk {node} is full."), String::new(), Millis(START));
     Command::RaiseAlert {
-        alert: Alert { key, severity, account: None, raised, due: None, message, action, acknowledged: None },
+        alert: Alert {
+            key,
+            severity,
+            account: None,
+            raised,
+            due: None,
+            message,
+            action,
+            acknowledged: None,
+            values: None,
+        },
     }
 }
 
 fn deliver(server: &mut Server, name: &str, sent: Sent, error: &str) {
     let delivery = DeliveryAttempt { receiver: name.into(), error: error.into(), ..DeliveryAttempt::default() };
-    server.run(Command::NoteDelivery { delivery, sent });
+    server.run(Command::NoteDelivery { delivery, sent, progress: None });
 }
 
 fn waiting(server: &Server, name: &str) -> Vec<u64> {
@@ -123,16 +133,15 @@ fn a_notice_waits_for_each_receiver_until_it_is_delivered() {
 #[test]
 fn a_channel_keeps_its_progress_through_an_edit_and_a_restart() {
     let mut server = server([receiver("ops")]);
-    server.run(Command::UseDataVersion { version: DATA_VERSION });
     for node in 1..=3 {
         server.run(raise(node, Severity::Major));
     }
     let progress = ChannelProgress { ahead: [2].into(), incidents: Some([7].into()) };
     for (error, expected) in [("no answer", &[1, 2, 3][..]), ("", &[1, 3])] {
         let delivery = DeliveryAttempt { receiver: "ops".into(), error: error.into(), ..DeliveryAttempt::default() };
-        let options = CommandOptions { progress: Some(Box::new(progress.clone())), ..CommandOptions::default() };
-        let command = server.state.command_with(Command::NoteDelivery { delivery, sent: Sent::Notice(0) }, options);
-        assert_eq!(command.data_version(), 12);
+        let command =
+            Command::NoteDelivery { delivery, sent: Sent::Notice(0), progress: Some(progress.clone().into()) };
+        assert!(Rig::of_version(OLDEST_DATA_VERSION).state.knows(&command).is_err());
         server.run(command);
         assert_eq!(waiting(&server, "ops"), expected);
     }
@@ -179,8 +188,14 @@ fn the_secrets_of_receivers_settings_and_directory_users_are_resealed() {
     let key = [7; 8];
     let new = |secret: u8| Sealed([&[secret][..], &key].concat());
     let cluster_ca = ClusterCa { certificate: vec![1], bridges: vec![vec![1]], key: new(9) };
-    let begin =
-        Command::BeginResealing { key, previous: [0; 8], cluster_ca, server_key: None, node_keys: Default::default() };
+    let begin = Command::BeginResealing {
+        key,
+        previous: [0; 8],
+        cluster_ca,
+        server_key: None,
+        node_keys: Default::default(),
+        ca_link: None,
+    };
     assert_eq!(server.run(begin), Outcome::Done);
     let secrets = server
         .state

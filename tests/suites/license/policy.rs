@@ -34,14 +34,13 @@ impl Server {
     }
 
     pub fn of_version(version: u64, policy: Policy) -> Self {
-        let mut rig = Rig::initialized();
+        let mut rig = Rig::of_version(version);
         let account = rig.active_account("one", catalog(10));
         let lab = VirtualAccountId(rig.created(Command::CreateVirtualAccount { account, name: "Lab".into() }));
         let va = rig.state.account(account).unwrap().default_va;
         let token = rig.token(va, 0, false);
         let products = [0, 1, 2, 3].map(|device| rig.registered(token, device, 1).instance);
         let mut server = Self { state: rig.state, now: START, account, vas: [va, lab], products, token };
-        server.run(Command::UseDataVersion { version });
         server.sell(|base| base.policy = policy);
         server
     }
@@ -454,7 +453,7 @@ proptest! {
         let mut rig = lively();
         steps.iter().for_each(|step| rig.step(step).unwrap());
         let mut state = State::default();
-        for (at, mut request) in rig.with_newest_version() {
+        for (at, mut request) in rig.past {
             match &mut request.command {
                 Command::ActivateAccount { entitlements, .. } | Command::CompleteSync { entitlements, .. } => {
                     for (n, license) in (first..).zip(entitlements) {

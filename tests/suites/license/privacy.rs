@@ -73,7 +73,12 @@ fn add_product_events(pool: &mut JobPool) {
     pool.run(Command::FreeSeat { instance, license: pool.license });
     pool.end(instance);
     pool.run(Command::RevokeToken { token: TokenId(token) });
-    pool.run(Command::NoteRejection { token: TokenId(token), requester: "pc9 at 192.0.2.9".into() });
+    pool.run(Command::NoteRejection {
+        token: TokenId(token),
+        requester: "pc9 at 192.0.2.9".into(),
+        host: "pc9".into(),
+        address: "192.0.2.9".into(),
+    });
     let add = vec![(MemberKind::User, "anna".into()), (MemberKind::Host, "pc2".into())];
     let group = Command::ChangeGroup { va: pool.va, name: "lab".into(), add, remove: Vec::new(), replace: true };
     let Outcome::Created(group) = pool.run(group) else { panic!() };
@@ -106,9 +111,13 @@ pub fn erase(pool: &mut JobPool, user: &str) -> UserTraces {
     let traces = pool.state.user_traces(user).unwrap();
     // Small parts, so that an erasure has several commands.
     for (number, records) in traces.records.chunks(20).enumerate() {
-        let command = Command::EraseUser { user: user.into(), records: records.to_vec(), is_continued: number > 0 };
-        let options = CommandOptions { erased_hosts: traces.hosts.clone(), ..CommandOptions::default() };
-        assert_eq!(run_checked(pool, pool.state.command_with(command, options)), Outcome::Done);
+        let command = Command::EraseUser {
+            user: user.into(),
+            records: records.to_vec(),
+            is_continued: number > 0,
+            hosts: traces.hosts.clone(),
+        };
+        assert_eq!(run_checked(pool, command), Outcome::Done);
     }
     traces
 }
@@ -140,7 +149,13 @@ fn an_erased_user_is_only_in_the_audit_log_and_others_keep_their_names() {
 #[test]
 fn names_also_leave_the_events_that_are_older_than_the_ring() {
     let mut pool = used_pool(0);
-    let event = NewEvent { severity: Severity::Minor, account: None, kind: "filler".into(), message: String::new() };
+    let event = NewEvent {
+        severity: Severity::Minor,
+        account: None,
+        kind: "filler".into(),
+        message: String::new(),
+        values: None,
+    };
     for _ in 0..MAX_EVENTS {
         pool.run(Command::NoteEvent { event: event.clone() });
     }
@@ -165,8 +180,7 @@ fn what_is_in_use_keeps_the_name_and_is_listed() {
     pool.rule(RuleKind::Cap, "ann", Some(5));
     let add = vec![(MemberKind::User, "Ann".into())];
     pool.run(Command::ChangeGroup { va: pool.va, name: "lab".into(), add, remove: Vec::new(), replace: true });
-    let command = create_token(pool.va, [8; 32], 30, 0, false).into();
-    pool.run(Command::WithHolder { user: "ann".into(), group: None, command });
+    pool.run(held_by("ann", None, create_token(pool.va, [8; 32], 30, 0, false)));
     let [holder, waiter] = ["pc0", "pc1"].map(|host| pool.start(host, ""));
     assert_eq!(pool.request(holder, "ann", (TAG, 1), false), None);
     assert!(pool.request(waiter, "ann", (TAG, 1), true).is_some());
@@ -198,14 +212,12 @@ fn work_on(pool: &mut JobPool, user: &str, host: &str) {
 
 #[test]
 fn a_user_is_erased_with_their_own_hosts_and_a_shared_host_keeps_its_other_users() {
-    // The sentences of the older version know no user, and still lose the host.
-    for is_upgraded in [false, true] {
-        let mut pool = JobPool::of_version(if is_upgraded { 10 } else { DATA_VERSION }, 3);
+    for version in [OLDEST_DATA_VERSION, DATA_VERSION] {
+        let mut pool = JobPool::of_version(version, 3);
         for (user, host) in [("ann", "ann-laptop"), ("ann", "ws17"), ("ann", "lab7"), ("bob", "lab7"), ("bob", "ws18")]
         {
             work_on(&mut pool, user, host);
         }
-        pool.run(Command::UseDataVersion { version: DATA_VERSION });
         let before = words(&pool.state);
 
         let traces = erase(&mut pool, "ann");
@@ -216,7 +228,7 @@ fn a_user_is_erased_with_their_own_hosts_and_a_shared_host_keeps_its_other_users
         assert_eq!(["ann", "ann-laptop", "ws17"].map(|name| after.get(name)), [None; 3]);
         assert_eq!([after["bob"], after["ws18"]], [before["bob"], before["ws18"]]);
         let uses = |event: &&Event| event.kind == "usage-changed" && event.message.starts_with("lab7");
-        assert_eq!(pool.state.events(0).filter(uses).count(), if is_upgraded { 2 } else { 1 });
+        assert_eq!(pool.state.events(0).filter(uses).count(), 1);
     }
 }
 
@@ -279,7 +291,7 @@ fn names_expire_only_after_the_period_is_set_and_only_counts_remain() {
         let before = counts(&pool);
 
         let command = setting(&pool, Settings::NAME_RETENTION, "31");
-        assert_eq!((command.data_version(), run_checked(&mut pool, command)), (10, Outcome::Done));
+        assert_eq!(run_checked(&mut pool, command), Outcome::Done);
 
         assert_eq!(found(&pool), BTreeSet::new(), "{seed}");
         assert!(pool.state.denials().all(|record| record.requester.address.is_empty()));

@@ -82,25 +82,6 @@ fn the_retries_after_a_wait_has_timed_out_are_no_need() {
     assert_eq!(pool.requirement().daily[1..], [1, 1]);
 }
 
-/// Release 0.6.0 stored needs that included waits and oversized requests.
-#[test]
-fn a_need_from_before_the_upgrade_counts_only_if_denials_explain_it() {
-    let mut pool = JobPool::of_version(10, 4);
-    let days: [fn(&mut JobPool); 3] =
-        [|pool| _ = pool.run_array(8, Millis::HOUR), |pool| _ = attempt(pool, "cron", "", 64), |pool| pool.work(6)];
-    for (work, seats) in days.into_iter().zip([8, 64, 6]) {
-        pool.next_morning();
-        work(&mut pool);
-        let day = pool.state.today();
-        (0..2).for_each(|_| pool.next_morning());
-        let mut needs = pool.state.new_needs(pool.va, pool.license);
-        needs.iter_mut().filter(|noted| noted.day == day).for_each(|noted| noted.need.seats = seats);
-        pool.run(Command::NoteNeeds { needs });
-    }
-    pool.run(Command::UseDataVersion { version: 11 });
-    assert_eq!(Vec::from_iter(pool.requirement().daily.into_iter().filter(|need| *need > 0)), [4, 4, 6]);
-}
-
 #[test]
 fn a_cap_limits_the_demand_of_its_user_even_if_the_pool_is_full() {
     for (waits, need) in [(false, 5), (true, 2)] {

@@ -90,7 +90,6 @@ const MUST_MEET: &[&str] = &[
     "CloseAccount: SyncBegun",
     "Certificate Expiring",
     "Clock Skew",
-    "Common Name Pending",
     "RenewAccountKeys: Done",
     "CompleteSync: Done",
     "CompleteSync: stale-request",
@@ -104,6 +103,8 @@ const MUST_MEET: &[&str] = &[
     "DeleteVirtualAccount: Done",
     "DeleteVirtualAccount: not-empty",
     "DeleteUser: Done",
+    "Denial: ExportControlled",
+    "Denial: Unknown",
     "EndResealing: Done",
     "FailSync: Done",
     "Licenses Expired",
@@ -124,9 +125,7 @@ const MUST_MEET: &[&str] = &[
     "Numbered: Deregistered",
     "Numbered: account-inactive",
     "Numbered: certificate-expired",
-    "Numbered: export-controlled",
     "Numbered: instance-unknown",
-    "Numbered: license-unknown",
     "Numbered: out of compliance",
     "Numbered: request-mismatch",
     "Numbered: stale-request",
@@ -259,7 +258,7 @@ fn four_products_have_the_totals_of_the_story() {
     assert_eq!(rig.state.alerts().filter(|a| a.key.kind == AlertKind::InsufficientLicenses).count(), 8);
     assert_eq!(rig.state.instance_count(), 4);
     let alert = rig.state.alerts().find(|a| a.key.source.ends_with("/LIFECYCLE")).unwrap();
-    assert_eq!(alert.message, "Virtual account \"Default\" uses 48 more of \"License LIFECYCLE\" than it has.");
+    assert!(alert.message.starts_with("Default uses 48 ") && alert.message.contains(", but has none."), "{alert:?}");
 }
 
 #[test]
@@ -272,8 +271,8 @@ fn a_lost_answer_is_repeated_unchanged() {
     let first = rig.authorize(a, 1, &[("BASE", 1)]);
     assert!(first.in_compliance() && first.enforce_from.is_none());
     rig.now += Millis::HOUR;
-    rig.authorize(b, 1, &[("BASE", 1)]);
-    assert!(!rig.state.authorization(a).unwrap().in_compliance(), "the other instance made the pool short");
+    assert!(!rig.authorize(b, 1, &[("BASE", 1)]).in_compliance());
+    assert!(rig.state.authorization(a).unwrap().in_compliance(), "the other instance made the pool short");
     assert_eq!(rig.authorize(a, 1, &[("BASE", 1)]), first);
     let stale = rig.numbered(a, 0, InstanceAction::RenewAuthorization);
     assert_matches!(stale, Outcome::Refused(Refusal { reason: Reason::StaleRequest { current: 1 }, .. }));
@@ -281,9 +280,9 @@ fn a_lost_answer_is_repeated_unchanged() {
     let command = Command::Numbered { instance: a, number: 1, digest, action, sender: Default::default() };
     assert_eq!(rig.refused(command), Reason::RequestMismatch { current: 1 });
     // Refusals are also stored, and change nothing.
-    let refused = rig.numbered(a, 2, authorize(&[("NOBODY", 1)]));
-    assert_matches!(&refused, Outcome::Refused(r) if r.reason == Reason::LicenseUnknown && r.message.contains("NOBODY"));
-    assert_eq!(rig.numbered(a, 2, authorize(&[("NOBODY", 1)])), refused);
+    let refused = rig.numbered(a, 2, authorize(&[("BASE", 1), ("BASE", 2)]));
+    assert_matches!(&refused, Outcome::Refused(r) if r.reason == Reason::Invalid && r.message.contains("twice"));
+    assert_eq!(rig.numbered(a, 2, authorize(&[("BASE", 1), ("BASE", 2)])), refused);
     assert_eq!(rig.state.instance(a).unwrap().usage.len(), 1);
     assert_eq!(rig.numbered(a, 3, InstanceAction::Deregister), Outcome::Deregistered);
     assert_eq!(rig.numbered(a, 3, InstanceAction::Deregister), Outcome::Deregistered);
@@ -379,7 +378,7 @@ fn terms_start_and_end_with_state_time() {
     assert!(rig.authorize(instance, 1, &[("BASE", 3)]).in_compliance());
     assert_eq!(purchased(&mut rig, day(30)), 0);
     let now = rig.state.authorization(instance).unwrap();
-    assert_eq!(now.enforce_from, Some(day(30).plus(90 * Millis::DAY)));
+    assert_eq!(now.enforce_from, Some(day(20).plus(90 * Millis::DAY)));
     assert!(rig.state.events(0).any(|e| e.kind == "terms-changed"));
 }
 
@@ -550,9 +549,9 @@ fn an_export_controlled_license_needs_a_token_that_allows_it() {
     let va = rig.state.account(account).unwrap().default_va;
     let (plain, export) = (rig.token(va, 0, false), rig.token(va, 0, true));
     let (a, b) = (rig.registered(plain, 1, 1).instance, rig.registered(export, 2, 1).instance);
-    let refused = rig.numbered(a, 1, authorize(&[("BASE", 1), ("EXPORT", 1)]));
-    assert_matches!(refused, Outcome::Refused(r) if r.reason == Reason::ExportControlled);
-    assert!(rig.state.instance(a).unwrap().usage.is_empty());
+    let answer = rig.authorize(a, 1, &[("BASE", 1), ("EXPORT", 1)]);
+    assert_eq!(answer.refused, [RefusedLicense { tag: "EXPORT".into(), count: 1, reason: Denial::ExportControlled }]);
+    assert_eq!(rig.state.instance(a).unwrap().usage.len(), 1);
     assert!(rig.authorize(b, 1, &[("EXPORT", 1)]).export_controlled);
 }
 
@@ -576,7 +575,7 @@ fn rings_have_a_maximum_size_and_a_repeated_request_gets_its_first_outcome() {
     let mut changes = Changes::new();
     let mut note = |state: &mut State, id: u64, at: u64| {
         let kind = "noted".to_owned();
-        let event = NewEvent { severity: Severity::Minor, account: None, kind, message: String::new() };
+        let event = NewEvent { severity: Severity::Minor, account: None, kind, message: String::new(), values: None };
         let request =
             Request { id: RequestId::own(u128::from(id)), actor: "a".into(), command: Command::NoteEvent { event } };
         changes.clear();
@@ -586,7 +585,8 @@ fn rings_have_a_maximum_size_and_a_repeated_request_gets_its_first_outcome() {
         assert_eq!(note(&mut state, 1_000 + id, START), Outcome::Done);
     }
     let events = state.meta().last_event;
-    assert_eq!(state.events(0).count() as u64, MAX_EVENTS);
+    let old_events = state.records().filter(|(key, _)| matches!(key, RecordKey::OldEvent(_))).count();
+    assert_eq!((state.events(0).count() - old_events) as u64, MAX_EVENTS);
     let requests = |s: &State| s.records().filter(|(k, _)| matches!(k, RecordKey::Request(_))).count();
     assert_eq!(requests(&state), MAX_REQUESTS);
     note(&mut state, 1_000 + MAX_EVENTS, START);

@@ -1,7 +1,6 @@
 //! Whether a vendor sees denials, waits and the purchase advice.
 
 use super::vendors::Site;
-use fixtures::rig::*;
 use fixtures::workloads::{JobPool, TAG};
 use license::*;
 use std::assert_matches;
@@ -9,7 +8,14 @@ use std::assert_matches;
 const FIRST: VendorId = VendorId::FIRST;
 
 fn set_vendor(vendor: Option<VendorId>, name: &str) -> Command {
-    Command::SetVendor { vendor, name: name.into(), root: name.into(), url: String::new(), adopted: Vec::new() }
+    Command::SetVendor {
+        vendor,
+        name: name.into(),
+        root: name.into(),
+        url: String::new(),
+        adopted: Vec::new(),
+        root_hash: None,
+    }
 }
 
 fn set_root(state: &State, root: &str) -> Command {
@@ -54,21 +60,6 @@ fn a_first_vendor_from_the_settings_sees_no_demand() {
     site.run(Command::RemoveVendor { vendor: FIRST });
     site.run(set_root(&site.0, "c"));
     assert_eq!(shared(&site), [false]);
-}
-
-#[test]
-fn an_upgrade_leaves_the_demand_shared_with_existing_vendors() {
-    let mut site = Site(Rig::initialized().state);
-    site.run(Command::UseDataVersion { version: 9 });
-    site.run(set_root(&site.0, "a"));
-    let second = VendorId(site.created(set_vendor(None, "b")));
-    site.run(Command::UseDataVersion { version: DATA_VERSION });
-    site.run(set_root(&site.0, "a"));
-    site.created(set_vendor(Some(second), "c"));
-    site.created(set_vendor(None, "d"));
-    assert_eq!(shared(&site), [true, true, false]);
-    site.created(share(FIRST, false));
-    assert_eq!(shared(&site), [false, true, false]);
 }
 
 /// What the outstanding synchronization tells the vendor: the denials, and how many licenses to buy.

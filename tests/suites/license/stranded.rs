@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 struct Site {
     state: State,
-    /// Makes the certificates. Its auditor knows only the first data version.
+    /// Makes the certificates.
     rig: Rig,
     token: Digest32,
     /// Products are on the other side of a NAT, so they can use only what the nodes advertise.
@@ -45,7 +45,6 @@ impl Site {
             products: Vec::new(),
             dismissed: BTreeSet::new(),
         };
-        site.run(Command::UseDataVersion { version: DATA_VERSION });
         site.add_node(1);
         site
     }

@@ -50,10 +50,11 @@ fn explain(state: &State, va: VirtualAccountId, account: AccountId) -> Result<u6
     let mut balance = before;
     for loan in &all {
         let Loan { from, to, count, lacked, spare } = *loan;
-        ensure(balance[&to] == -(lacked as i64) && balance[&from] == spare as i64, &format!("{loan:?}: {balance:?}"))?;
-        ensure(count == lacked.min(spare) && count > 0, &format!("{loan:?} is not the smaller number"))?;
+        // A loan shrinks if a part of it has moved to another lender.
+        ensure(count <= lacked.min(spare) && count > 0, &format!("{loan:?} is too large"))?;
         *balance.get_mut(&to).unwrap() += count as i64;
         *balance.get_mut(&from).unwrap() -= count as i64;
+        ensure(balance[&to] <= 0 && balance[&from] >= 0, &format!("{loan:?}: {balance:?}"))?;
         let rules = state.rules_between(to, from);
         ensure(rules.len() > 1 && rules[0] == to && rules.last() == Some(&from), &format!("{rules:?}"))?;
         for pair in rules.windows(2) {

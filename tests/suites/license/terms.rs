@@ -193,19 +193,6 @@ fn a_future_term_moves_alone_and_stays() {
 }
 
 #[test]
-fn a_renewal_from_before_the_update_follows_its_transfer() {
-    let mut rig = Rig::initialized();
-    let account = rig.active_account("one", vec![entitlement("BASE", vec![term(5, 0, 30, 0), term(5, 30, 60, 0)])]);
-    let to = VirtualAccountId(rig.created(Command::CreateVirtualAccount { account, name: "Lab".into() }));
-    let (license, from) =
-        (rig.state.license_by_tag(account, "BASE").unwrap().id, rig.state.account(account).unwrap().default_va);
-    rig.run(Command::TransferLicense { license, from, to, quantity: 4 });
-    let command = Command::UseDataVersion { version: DATA_VERSION };
-    checked(&mut rig.state, rig.now, &Request { id: None, actor: String::new(), command });
-    assert_eq!(rig.state.pool(to, license).unwrap().purchased_at(day(30)), 4);
-}
-
-#[test]
 fn the_grace_in_one_virtual_account_blocks_no_paid_seat_in_another() {
     let mut server = Server::selling(seats(), &[term(5, 0, 30, 1), term(5, 0, 300, 2)]);
     server.give_lab(5, None);

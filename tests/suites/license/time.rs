@@ -32,7 +32,7 @@ fn while_the_clock_is_in_doubt_nothing_ends_and_dates_stay_correct() {
     rig.run(Command::PassTime);
     let doubt = alert(&rig, AlertKind::ClockSkew).unwrap();
     assert_eq!((doubt.severity, doubt.key.kind.title()), (Severity::Major, "Clock Skew"));
-    assert_eq!(doubt.message.matches("1095 d 0 h ahead").count(), 1, "{}", doubt.message);
+    assert_eq!(doubt.message.matches("1095 days ahead").count(), 1, "{}", doubt.message);
     assert_eq!(rig.state.now(), Millis(rig.now), "state time continues without a jump");
     assert_eq!(rig.state.time(Millis(rig.now + rig.ahead)), Millis(rig.now), "so do dates from the clock");
 
@@ -153,7 +153,7 @@ fn after_an_outage_of_200_days_products_have_a_day_to_keep_their_licenses() {
     }
     assert_eq!(rig.state.authorization(gone).unwrap().expires, before, "an earlier lapse stays");
     let told = alert(&rig, AlertKind::FailedToConnect).unwrap().message;
-    assert!(told.starts_with("1 product instance of"), "only the one that was silent before the outage counts: {told}");
+    assert!(told.starts_with("1 product instance in"), "only the one that was silent before the outage counts: {told}");
 
     // Two connect at the last moment, one of them with an expired certificate. The third one never connects.
     rig.now = back + DAY - 1;
@@ -167,6 +167,8 @@ fn after_an_outage_of_200_days_products_have_a_day_to_keep_their_licenses() {
     }
     rig.now = back + DAY;
     rig.run(Command::PassTime);
+    assert_eq!(rig.state.instance_count(), 4, "nothing is released before central has confirmed the time");
+    rig.run(Command::ConfirmTime { time: Millis(rig.now), requested: Millis(rig.now) });
     let left: Vec<_> = rig.state.instances(None).map(|i| i.id).collect();
     assert_eq!(left, instances, "only silent instances are released");
     let lapsed = rig.state.events(0).filter(|e| e.kind == "instance-lapsed").count();

@@ -40,7 +40,7 @@ fn live(lasts: bool, steps: Vec<Step>) {
     let mut site = Site::new();
     let account = site.vendor("a");
     let create = create_token(site.0.account(account).unwrap().default_va, HASH, 30, 10, false);
-    let token = TokenId(site.created(if lasts { Command::WithoutExpiry { command: create.into() } } else { create }));
+    let token = TokenId(site.created(if lasts { without_expiry(create) } else { create }));
     let mut issuer = Rig::new();
     let (mut days_left, mut max_uses, mut uses, mut is_revoked) = (if lasts { u64::MAX } else { 30 }, 10, 0, false);
     for step in steps {
@@ -56,7 +56,12 @@ fn live(lasts: bool, steps: Vec<Step>) {
                     assert_eq!(works, days_left > 0 && uses < max_uses && !is_revoked);
                     uses += u64::from(works);
                     if !works {
-                        site.run(Command::NoteRejection { token, requester: device.to_string() });
+                        site.run(Command::NoteRejection {
+                            token,
+                            requester: device.to_string(),
+                            host: String::new(),
+                            address: String::new(),
+                        });
                     }
                     assert_eq!(site.0.token(token).unwrap().standing_rejections(now).next().is_none(), works);
                 }

@@ -58,7 +58,7 @@ fn a_day_keeps_its_peak_and_its_lowest_balance() {
 }
 
 #[test]
-fn the_history_outlives_its_pool_but_before_data_version_4_not_its_virtual_account() {
+fn the_history_outlives_its_pool_and_its_virtual_account() {
     let (mut rig, account, _, _) = scene();
     let lab = VirtualAccountId(rig.created(Command::CreateVirtualAccount { account, name: "Lab".into() }));
     let base = base(&rig, account);
@@ -85,8 +85,9 @@ fn the_history_outlives_its_pool_but_before_data_version_4_not_its_virtual_accou
 
     rig.run(Command::RemoveInstance { instance: third });
     rig.restore().unwrap();
+    let before = days(&rig, lab, base);
     rig.run(Command::DeleteVirtualAccount { va: lab });
-    assert!(days(&rig, lab, base).is_empty() && rig.state.licenses_with_usage(lab).is_empty());
+    assert_eq!((days(&rig, lab, base), rig.state.licenses_with_usage(lab).len()), (before, 1));
 }
 
 #[test]

@@ -8,9 +8,7 @@ pub struct Site(pub State);
 
 impl Site {
     pub fn new() -> Self {
-        let mut site = Self(Rig::initialized().state);
-        site.run(Command::UseDataVersion { version: DATA_VERSION });
-        site
+        Self(Rig::initialized().state)
     }
 
     pub fn run_at(&mut self, at: Millis, command: Command) -> Outcome {
@@ -81,7 +79,14 @@ impl Site {
 }
 
 fn add(name: &str, root: &str, url: &str) -> Command {
-    Command::SetVendor { vendor: None, name: name.into(), root: root.into(), url: url.into(), adopted: Vec::new() }
+    Command::SetVendor {
+        vendor: None,
+        name: name.into(),
+        root: root.into(),
+        url: url.into(),
+        adopted: Vec::new(),
+        root_hash: None,
+    }
 }
 
 #[test]

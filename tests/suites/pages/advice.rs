@@ -59,6 +59,7 @@ async fn all_places_show_the_same_advice_for_each_workload() {
             message,
             action,
             acknowledged: None,
+            values: None,
         };
         pool.run(Command::RaiseAlert { alert });
         let required = pool.requirement().quantity;
@@ -212,7 +213,7 @@ fn a_request_for_more_than_the_pool_names_its_requester_but_not_to_the_vendor() 
 
 #[tokio::test]
 async fn an_upgraded_site_says_when_its_history_began() {
-    let mut pool = JobPool::of_version(9, 4);
+    let mut pool = JobPool::new(4);
     for _ in 0..8 {
         pool.next_morning();
         pool.work(3);
@@ -225,17 +226,13 @@ async fn an_upgraded_site_says_when_its_history_began() {
             scene.get(&format!("/reports/{report}")).await.says(&format!("The seat history {when}"));
         }
     };
-    says(&mut pool, "Too early to tell", "begins when the upgrade is finished").await;
+    // As the conversion of older data leaves it.
+    let start = (RecordKey::HistoryStart, Record::HistoryStart(HistoryStart { at: Millis(pool.now) }));
+    pool.state = license::State::from_records(pool.state.records().chain([start]));
     let began = format!("began on {}", Millis(pool.now).day());
-    // Release 0.6.0 did not store the date.
-    for version in [10, 11] {
-        let mut pool = JobPool { state: pool.state.clone(), ..pool };
-        pool.run(Command::UseDataVersion { version });
-        pool.work(u64::from(version == 10));
-        says(&mut pool, "Too early to tell", &began).await;
-        pool.pass(6 * Millis::DAY);
-        says(&mut pool, "Buy nothing", &began).await;
-    }
+    says(&mut pool, "Too early to tell", &began).await;
+    pool.pass(6 * Millis::DAY);
+    says(&mut pool, "Buy nothing", &began).await;
     let mut new_site = JobPool::new(4);
     new_site.work(3);
     Scene::of(&new_site).await.get("/reports/seat-history").await.lacks("The seat history began");
@@ -264,8 +261,8 @@ fn a_replaced_or_suspended_term_is_neither_renewed_nor_bought() {
         let end = license::TermEnd { series: 1, end: at, grace_until: None, is_suspended, is_replaced: !is_suspended };
         let account = pool.state.accounts().next().unwrap().id;
         let Outcome::SyncBegun { seq } = pool.run(Command::BeginSync { account }) else { panic!() };
-        let command = Box::new(fixtures::rig::complete(account, seq, vec![sold]));
-        pool.run(Command::WithTermEnds { ends: [(TAG.into(), vec![end])].into(), command });
+        let command = fixtures::rig::complete(account, seq, vec![sold]);
+        pool.run(fixtures::rig::with_term_ends([(TAG.into(), vec![end])].into(), command));
         assert_eq!(advice(&mut pool).1, 0, "the end is known in advance");
         pool.pass(5 * Millis::DAY);
         let (to_buy, to_renew, sentence) = advice(&mut pool);

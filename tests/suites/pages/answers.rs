@@ -1,4 +1,4 @@
-//! The pages give right answers, and their forms do no harm. With version 2 of the data.
+//! The pages give right answers, and their forms do no harm.
 
 use super::*;
 use http::header::{ACCEPT_ENCODING, CONTENT_ENCODING};
@@ -22,7 +22,6 @@ impl Scene {
     /// Each term is a quantity, and the day on which it ends.
     async fn with_terms(terms: &[(u64, Option<u64>)]) -> Self {
         let gui = Gui::new();
-        gui.done(Command::UseDataVersion { version: 2 });
         gui.fill("TEST");
         gui.fill("OTHER");
         let state = gui.ledger.state();
@@ -38,7 +37,18 @@ impl Scene {
             ("regid.base".into(), "Base".into(), terms.iter().map(term).collect(), Policy::default());
         let entitlements = vec![Entitlement { tag, name, export_controlled: false, terms, covered_by: vec![], policy }];
         let (response, signed, certified, receipts) = ([2; 32], None, None, Default::default());
-        gui.done(Command::CompleteSync { account, seq: 1, entitlements, response, signed, certified, receipts });
+        gui.done(Command::CompleteSync {
+            account,
+            seq: 1,
+            entitlements,
+            response,
+            signed,
+            certified,
+            receipts,
+            proofs: Default::default(),
+            term_ends: Default::default(),
+            lost_after: None,
+        });
         let lab = state.virtual_account_by_name(account, "TEST2").unwrap().id;
         let license = state.licenses(account).next().unwrap().id;
         Self { cookie: gui.sign_in("admin", PASSWORD).await, gui, account, default, lab, license }
@@ -298,6 +308,7 @@ async fn all_instances_that_match_are_removed_unless_the_list_has_changed() {
             certificate: IdCertificate { serial, key_hash, not_before: NOW, not_after: NOW.plus(365 * Millis::DAY) },
             devices: vec![],
             former_key: None,
+            first_request: None,
         })
     };
     let ids: Vec<_> = (1..=1_005).map(register).collect();
@@ -359,7 +370,7 @@ async fn reports_have_exact_numbers_over_several_days() {
 
     scene.ask(&[("regid.base", 34), ("unknown", 1)]);
     let refusals = scene.rows("/reports/refusals?").await;
-    assert_matches!(&refusals[..], [one] if one.contains("TEST did not receive a license."), "{refusals:?}");
+    assert_matches!(&refusals[..], [one] if one.contains("TEST was denied a license."), "{refusals:?}");
     assert_eq!(scene.rows("/reports/refusals?until=2026-12-01").await, [""; 0]);
 }
 

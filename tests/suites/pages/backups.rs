@@ -110,7 +110,11 @@ async fn a_backup_is_saved_and_checked() {
     assert_eq!(*gui.ledger.state().meta(), before, "a check changes nothing");
 
     let other = Gui::over(ledger(), false);
-    other.done(Command::Initialize { server_uid: "0ther".into(), administrator: user("admin", false) });
+    other.done(Command::Initialize {
+        server_uid: "0ther".into(),
+        administrator: user("admin", false),
+        data_version: license::DATA_VERSION,
+    });
     let cookie = other.sign_in("admin", PASSWORD).await;
     other.verify(&cookie, PASSPHRASE, &file).await.says("From another server Server 5eed");
 }

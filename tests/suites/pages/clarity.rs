@@ -15,7 +15,6 @@ impl Scene {
     /// Central answers with these terms, each with its end, and with this policy.
     fn sold(&self, terms: &[(u64, Option<Millis>)], policy: Policy) {
         let account = self.account();
-        self.gui.done(Command::UseDataVersion { version: 4 });
         self.gui.done(Command::BeginSync { account });
         let term = |&(quantity, end): &(u64, Option<Millis>)| Term {
             quantity,
@@ -35,6 +34,9 @@ impl Scene {
             signed,
             certified,
             receipts,
+            proofs: Default::default(),
+            term_ends: Default::default(),
+            lost_after: None,
         });
     }
 }
@@ -64,7 +66,6 @@ async fn a_transfer_to_another_target_than_in_the_preview_shows_that_preview_fir
 #[tokio::test]
 async fn an_api_client_of_an_account_gets_the_chosen_role() {
     let Scene { gui, cookie, .. } = &Scene::new().await;
-    gui.done(Command::UseDataVersion { version: 4 });
     let create = async |role| gui.submit("/api-toolkit", cookie, &[("account", "TEST"), ("role", role)]).await;
     create("system-operator").await.says("No API clients.");
     create("read-only").await.says("TEST read-only");
@@ -97,7 +98,6 @@ async fn an_account_is_deleted_with_its_products_and_what_is_held_back_for_them(
 async fn a_correction_takes_no_virtual_account_of_another_account_and_changes_no_registered_one() {
     let scene = Scene::new().await;
     let Scene { gui, cookie, .. } = &scene;
-    gui.done(Command::UseDataVersion { version: 4 });
     gui.post("/accounts/requests", cookie, "name=NEW&smart-account=TEST&virtual-account=Nroth").await;
     let id = gui.ledger.state().account_by_name("NEW").unwrap().id;
     let correct = async |id: AccountId, name: &str| {
@@ -113,7 +113,6 @@ async fn a_correction_takes_no_virtual_account_of_another_account_and_changes_no
 #[tokio::test]
 async fn only_a_backup_folder_that_works_gets_a_check_mark() {
     let (gui, folder) = (Gui::new(), tempfile::tempdir().unwrap());
-    gui.done(Command::UseDataVersion { version: 4 });
     let cookie = &gui.sign_in("admin", PASSWORD).await;
     let save = async |path: &std::path::Path| {
         gui.submit("/settings", cookie, &[("backup-folder", path.to_str().unwrap()), ("backup-passphrase", PASSWORD)])
@@ -127,7 +126,17 @@ async fn only_a_backup_folder_that_works_gets_a_check_mark() {
     let key = AlertKey { kind: AlertKind::BackupFailed, source: "automatic backups".into() };
     let (message, action) = ("Not saved: Permission denied (os error 13).".into(), String::new());
     let (account, due, acknowledged) = (None, None, None);
-    let alert = Alert { key, severity: Severity::Major, account, raised: NOW, due, message, action, acknowledged };
+    let alert = Alert {
+        key,
+        severity: Severity::Major,
+        account,
+        raised: NOW,
+        due,
+        message,
+        action,
+        acknowledged,
+        values: None,
+    };
     gui.done(Command::RaiseAlert { alert });
     for path in ["/setup", "/backups"] {
         let page = gui.get(path, cookie).await;
@@ -162,10 +171,10 @@ async fn a_virtual_account_sees_its_transfers_but_not_the_name_of_the_other_side
     let ann = &gui.sign_in("ann", PASSWORD).await;
     for path in ["/activity", "/event-log"] {
         let page = gui.get(path, ann).await;
-        page.says("5 of &#34;TEST&#34; transferred from another virtual account to &#34;TEST2&#34;.");
-        page.says("2 of &#34;TEST&#34; transferred from &#34;TEST2&#34; to another virtual account.");
-        page.says("was transferred from &#34;TEST2&#34; to another virtual account.");
-        page.lacks("9 of");
+        page.says("5 TEST licenses were transferred from another virtual account to TEST2.");
+        page.says("2 TEST licenses were transferred from TEST2 to another virtual account.");
+        page.says("was transferred from TEST2 to another virtual account.");
+        page.lacks("9 TEST licenses");
         page.lacks("Skunk");
         gui.get(&format!("{path}?q=skunk"), ann).await.says("Nothing matches.");
     }

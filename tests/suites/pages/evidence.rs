@@ -29,7 +29,6 @@ struct Scene {
 impl Scene {
     fn new(entitlements: Vec<Entitlement>) -> Self {
         let gui = Gui::new();
-        gui.done(Command::UseDataVersion { version: 4 });
         gui.fill("TEST");
         gui.fill("OTHER");
         let state = gui.ledger.state();
@@ -72,7 +71,9 @@ impl Scene {
     }
 
     fn go_to_day(&self, day: u64) {
-        self.gui.ledger.apply_at(NOW.plus(day * Millis::DAY), Command::PassTime);
+        let time = NOW.plus(day * Millis::DAY);
+        // History is deleted only by a time that central has confirmed.
+        self.gui.ledger.apply_at(time, Command::ConfirmTime { time, requested: time });
         self.gui.later.store(day * Millis::DAY, Ordering::Relaxed);
     }
 

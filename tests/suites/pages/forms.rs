@@ -48,7 +48,7 @@ async fn the_forms_of_records_show_conflicts() {
     for (path, action, field, first, second) in [
         (format!("/accounts/{account}"), "/contact", "contact", "Ann", "Bob"),
         (format!("/product-instances/{instance}"), "/location", "location", "Lab", "Attic"),
-        (format!("/synchronization/{account}"), "/schedule", "every", "daily", "monthly"),
+        (format!("/synchronization/{account}"), "/schedule", "every", "weekly", "monthly"),
         ("/users/ann".to_owned(), "", "role", "read-only", "system-operator"),
     ] {
         let shown = shown(&gui.get(&path, &cookie).await, field);
@@ -62,7 +62,6 @@ async fn the_forms_of_records_show_conflicts() {
 #[tokio::test]
 async fn the_form_of_a_channel_starts_with_its_filters() {
     let gui = Gui::new();
-    gui.done(Command::UseDataVersion { version: 2 });
     let cookie = gui.sign_in("admin", PASSWORD).await;
     let channel = "name=ops&url=smtp://a.example&sender=a@example.com&recipients=b@example.com&severity=2\
                    &kind=disk-space&report=order-list&every=daily";

@@ -103,6 +103,9 @@ impl Scene {
                 signed,
                 certified: None,
                 receipts: Default::default(),
+                proofs: Default::default(),
+                term_ends: Default::default(),
+                lost_after: None,
             });
         }
         let state = gui.ledger.state();
@@ -308,6 +311,7 @@ async fn a_product_instance_shows_its_contacts_certificate_members_and_events() 
             },
             devices: members,
             former_key: None,
+            first_request: None,
         });
         gui.get(&format!("/product-instances/{registered}"), &cookie).await
     };
@@ -317,7 +321,7 @@ async fn a_product_instance_shows_its_contacts_certificate_members_and_events() 
         "ID certificate Status Valid Serial number 05050505050505050505050505050505 Valid from 2026-11-23 02:13 UTC",
     );
     plain.says("No licenses in use.");
-    plain.says("calls-5 was registered as instance");
+    plain.says("calls-5 registered as instance");
     assert!(!plain.text().contains("Cluster members"));
     let udi = Udi { pid: "CALLS".into(), sn: "SN8".into() };
     let member =
@@ -333,7 +337,7 @@ async fn a_product_instance_shows_its_contacts_certificate_members_and_events() 
     let user = gui.ledger.state().instances(None).find(|i| !i.usage.is_empty()).unwrap().id;
     let used = gui.get(&format!("/product-instances/{user}"), &cookie).await;
     used.says("TEST regid.base 17 Out of Compliance");
-    used.says("now uses 17 of");
+    used.says("now uses 17 TEST licenses");
     used.says("Enforcement date 2027-02-21");
 }
 
@@ -363,6 +367,9 @@ fn substituting() -> (Gui, LicenseId) {
         signed: None,
         certified: None,
         receipts: Default::default(),
+        proofs: Default::default(),
+        term_ends: Default::default(),
+        lost_after: None,
     });
     let state = gui.ledger.state();
     let va = state.virtual_account_by_name(account, "TEST2").unwrap().id;
@@ -395,9 +402,9 @@ async fn a_license_shows_its_history_and_a_substitution_that_adds_up() {
         .await
         .says("Spare licenses of this type cover a shortage of: BETTER.");
 
-    page.says("The labels of &#34;REGID.BASE&#34; are voice. TEST admin");
-    page.says("10 of &#34;REGID.BASE&#34; transferred from &#34;Default&#34; to &#34;TEST2&#34;. TEST test");
-    page.says("now uses 17 of &#34;TEST&#34;. TEST test");
+    page.says("REGID.BASE now has the label voice. TEST admin");
+    page.says("10 REGID.BASE licenses were transferred from Default to TEST2. TEST test");
+    page.says("now uses 17 TEST licenses. TEST test");
     page.says("Insufficient Licenses raised: TEST/TEST2/regid.base");
     // Without its cause, the alert has two entries: when it was raised and when it was cleared.
     for instance in gui.ledger.state().instances(None) {
@@ -420,7 +427,7 @@ async fn users_see_the_activity_only_where_they_have_access() {
     let all = gui.get(activity, cookie).await;
     all.says("Time Kind Event Account By");
     all.says(
-        "Licenses 7 of &#34;TEST&#34; transferred from &#34;Default&#34; to &#34;TEST2&#34;. TEST admin \
+        "Licenses 7 TEST licenses were transferred from Default to TEST2. TEST admin \
          license-transferred",
     );
     all.says("Synchronization Synchronization 1 was successful. OTHER test synchronized");
@@ -443,8 +450,8 @@ async fn users_see_the_activity_only_where_they_have_access() {
     let csv = gui.get("/activity?format=csv&kind=license&by=admin", cookie).await;
     assert_eq!(
         csv.0.body(),
-        "Time,Kind,Event,Account,By,Severity,Name\r\n2026-11-23T02:13:20.000Z,Licenses,\"7 of \"\"TEST\"\" transferred \
-         from \"\"Default\"\" to \"\"TEST2\"\".\",TEST,admin,Informational,license-transferred\r\n"
+        "Time,Kind,Event,Account,By,Severity,Name\r\n2026-11-23T02:13:20.000Z,Licenses,7 TEST licenses were \
+         transferred from Default to TEST2.,TEST,admin,Informational,license-transferred\r\n"
     );
 
     let user = User {
@@ -455,7 +462,7 @@ async fn users_see_the_activity_only_where_they_have_access() {
     let ann = gui.sign_in("ann", PASSWORD).await;
     let own = gui.get(activity, &ann).await;
     own.says("TEST admin token-created");
-    own.says("7 of &#34;TEST&#34; transferred from another virtual account to &#34;TEST2&#34;.");
+    own.says("7 TEST licenses were transferred from another virtual account to TEST2.");
     assert!(!own.text().contains("OTHER") && !gui.get("/activity?format=csv", &ann).await.0.body().contains("OTHER"));
 }
 
@@ -466,9 +473,19 @@ async fn the_activity_includes_the_audit_log_only_for_users_who_may_read_it() {
     gui.post("/licenses/transfer", cookie, &format!("to={lab}&pool={default}-{license}&quantity=7")).await;
     let events = |gui: &Gui| gui.ledger.state().events(0).filter(|e| e.kind == "license-transferred").count();
     for _ in 0..MAX_EVENTS {
-        let event = NewEvent { severity: Severity::Minor, account: None, kind: "noise".into(), message: "x".into() };
+        let event = NewEvent {
+            severity: Severity::Minor,
+            account: None,
+            kind: "noise".into(),
+            message: "x".into(),
+            values: None,
+        };
         gui.ledger.apply_at(NOW.plus(1), Command::NoteEvent { event });
     }
+    // The table of old events has a limit too.
+    let state = gui.ledger.state();
+    let records = state.records().filter(|(key, _)| !matches!(key, license::RecordKey::OldEvent(_)));
+    gui.ledger.replace(license::State::from_records(records));
     assert_eq!(events(gui), 0);
     gui.get("/activity?q=license-transfer", cookie).await.says("7 of regid.base from TEST/Default to TEST/TEST2");
     let reader = scene.reader().await;
@@ -655,8 +672,10 @@ async fn a_seat_is_listed_with_its_holder_and_its_hours_and_can_be_freed() {
         signed: None,
         certified: None,
         receipts: Default::default(),
+        proofs: Default::default(),
+        term_ends: Default::default(),
+        lost_after: None,
     });
-    gui.done(Command::UseDataVersion { version: 4 });
     let action = InstanceAction::Authorize { usage: vec![("seat".into(), 3)] };
     let sender = Sender { seats: Some(vec![]), ..Sender::default() };
     gui.done(Command::Numbered { instance, number: 2, digest: [2; 32], action, sender });

@@ -369,7 +369,11 @@ impl Gui {
     /// On a node that serves, or on a retired one.
     fn on(retired: bool) -> Self {
         let gui = Self::over(ledger(), retired);
-        gui.done(Command::Initialize { server_uid: "5eed".into(), administrator: user("admin", false) });
+        gui.done(Command::Initialize {
+            server_uid: "5eed".into(),
+            administrator: user("admin", false),
+            data_version: DATA_VERSION,
+        });
         let settings = Settings { vip: vec!["10.0.0.12".into()], ..Settings::default() };
         gui.done(Command::SetSettings { settings });
         gui
@@ -500,6 +504,8 @@ impl Gui {
             entitlements: vec![entitlement],
             response: [1; 32],
             signed: None,
+            proofs: Default::default(),
+            term_ends: Default::default(),
         });
         let va = VirtualAccountId(self.done(Command::CreateVirtualAccount { account, name: format!("{named}2") }));
         self.done(Command::CreateToken {
@@ -511,6 +517,10 @@ impl Gui {
             max_uses: 0,
             export_controlled: false,
             replaces: None,
+            is_for_jobs: false,
+            never_expires: false,
+            user: String::new(),
+            group: None,
         });
         for host in [Some(text.to_owned()), None] {
             let number = host.is_some() as u8;
@@ -528,6 +538,7 @@ impl Gui {
                 },
                 devices: vec![],
                 former_key: None,
+                first_request: None,
             });
             self.done(Command::Numbered {
                 instance: InstanceId(instance),
@@ -767,7 +778,6 @@ async fn every_answer_has_the_security_headers_and_nothing_inline() {
 async fn hostile_texts_are_shown_as_texts_on_every_page() {
     let gui = Gui::new();
     gui.fill(HOSTILE);
-    gui.done(Command::UseDataVersion { version: 2 });
     let named = HOSTILE.replace('/', "|");
     let [url, from, to, user, report, report_every, id, subject, error] = [HOSTILE; 9].map(str::to_owned);
     let (name, severity, kinds, reported) = (named.clone(), Severity::Minor, vec![], NOW);
@@ -788,7 +798,7 @@ async fn hostile_texts_are_shown_as_texts_on_every_page() {
     };
     gui.done(Command::SetReceiver { receiver });
     let delivery = DeliveryAttempt { receiver: named.clone(), id, subject, error, ..DeliveryAttempt::default() };
-    gui.done(Command::NoteDelivery { delivery, sent: Sent::Test });
+    gui.done(Command::NoteDelivery { delivery, sent: Sent::Test, progress: None });
     {
         let mut status = gui.cluster.0.lock().unwrap();
         status.cluster = ClusterState::Degraded;
@@ -802,13 +812,13 @@ async fn hostile_texts_are_shown_as_texts_on_every_page() {
             node.version = HOSTILE.into();
         }
     }
-    gui.done(Command::UseDataVersion { version: license::DATA_VERSION });
     gui.done(Command::SetVendor {
         vendor: None,
         name: named.clone(),
         root: "-".into(),
         url: String::new(),
         adopted: Vec::new(),
+        root_hash: None,
     });
     let cookie = gui.sign_in("admin", PASSWORD).await;
     let search: String = url::form_urlencoded::byte_serialize(HOSTILE.as_bytes()).collect();
@@ -1019,6 +1029,9 @@ async fn usage_over_time_is_a_chart_and_a_table() {
             signed: None,
             certified: None,
             receipts: Default::default(),
+            proofs: Default::default(),
+            term_ends: Default::default(),
+            lost_after: None,
         };
         for command in [complete, Command::BeginSync { account: id }] {
             let outcome = gui.ledger.apply_at(at, command);

@@ -9,7 +9,6 @@ use license::{Command, RuleKind, RuleTarget};
 async fn a_user_is_erased_after_a_confirmation() {
     let Scene { gui, default: va, license, .. } = Scene::new().await;
     let cookie = gui.sign_in("admin", PASSWORD).await;
-    gui.done(Command::UseDataVersion { version: license::DATA_VERSION });
     let target = RuleTarget::User("zoe".into());
     gui.done(Command::SetAllocationRule { va, license, kind: RuleKind::Cap, target, count: Some(1) });
     let is_in_events = || gui.ledger.state().events(0).any(|event| event.message.contains("user zoe"));

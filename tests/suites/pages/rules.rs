@@ -9,7 +9,6 @@ use url::form_urlencoded::Serializer;
 #[tokio::test]
 async fn a_rule_file_reaches_only_the_virtual_accounts_of_its_user() {
     let Scene { gui, default, lab, license, .. } = Scene::new().await;
-    gui.done(Command::UseDataVersion { version: license::DATA_VERSION });
     gui.done(Command::ChangeGroup { va: default, name: "skunk".into(), add: vec![], remove: vec![], replace: false });
     gui.done(Command::LimitOverage { license, limit: OverUse::Refuse });
     let user = User { virtual_accounts: vec![lab], role: Role::VirtualAccountAdministrator, ..user("ann", false) };
@@ -35,7 +34,6 @@ async fn a_rule_file_reaches_only_the_virtual_accounts_of_its_user() {
 #[tokio::test]
 async fn the_form_saves_no_unknown_kind_and_shows_why_a_rule_has_no_effect() {
     let Scene { gui, cookie, default, license, .. } = Scene::new().await;
-    gui.done(Command::UseDataVersion { version: license::DATA_VERSION });
     let form = |rest: &str| format!("place={default}&license=id:{license}&target=user&{rest}");
     gui.post("/seats", &cookie, &form("kind=linger&name=ann&count=1")).await.says("missing or unknown");
     let saved = gui.post("/seats", &cookie, &form("kind=idle&count=30m")).await;

@@ -41,7 +41,6 @@ impl Gui {
 async fn a_replaced_root_needs_a_confirmation_and_its_vendor_gets_the_accounts_back() {
     let gui = Gui::new();
     let cookie = gui.sign_in("admin", PASSWORD).await;
-    gui.done(Command::UseDataVersion { version: license::DATA_VERSION });
     let [acme, bolt] = [vendor("Acme", 10), vendor("Bolt", 1_000)];
     let string = acme.to_string();
     gui.saves("/settings", &cookie, &[("vendor-root", &pem(&acme))]).await;
@@ -67,7 +66,6 @@ async fn a_replaced_root_needs_a_confirmation_and_its_vendor_gets_the_accounts_b
 async fn demand_is_shared_only_with_the_vendors_for_which_it_is_checked() {
     let gui = Gui::new();
     let cookie = gui.sign_in("admin", PASSWORD).await;
-    gui.done(Command::UseDataVersion { version: license::DATA_VERSION });
     let shared = || {
         let state = gui.ledger.state();
         Vec::from_iter(state.vendors().map(|vendor| state.shares_demand(vendor.id)))
@@ -105,7 +103,6 @@ async fn a_trusted_ca_keeps_its_warning_for_a_month_after_it_has_expired() {
 async fn a_token_that_runs_out_is_listed_until_it_is_extended() {
     let gui = Gui::new();
     let cookie = gui.sign_in("admin", PASSWORD).await;
-    gui.done(Command::UseDataVersion { version: license::DATA_VERSION });
     let tokens = format!("/inventory/{}/tokens", gui.certified_account(&vendor("Acme", 1_000)).default_va);
     gui.submit(&tokens, &cookie, &[("description", "desktops"), ("uses", "5")]).await.says("expires on 2026-12-23");
     let token = gui.ledger.state().all_tokens().last().unwrap().clone();

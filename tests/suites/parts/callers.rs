@@ -20,7 +20,7 @@ fn with_identity(name: &str) -> State {
     let administrator = User::new("admin".into(), Role::SystemAdministrator, license::Sealed(vec![1]), false);
     let (name, expires) = (name.to_owned(), Millis(2 * Millis::DAY));
     for command in [
-        Command::Initialize { server_uid: "00ff".into(), administrator },
+        Command::Initialize { server_uid: "00ff".into(), administrator, data_version: license::DATA_VERSION },
         Command::CreateAdminIdentity { name, role: Role::ReadOnly, key_hash: [7; 32], expires },
     ] {
         let request = license::Request { id: None, actor: "test".into(), command };

@@ -34,7 +34,7 @@ fn certificates_of_the_ports_are_renewed_in_time_and_when_another_one_ends() {
     let mut state = State::default();
     let administrator = User::new("a".into(), Role::SystemAdministrator, license::Sealed(vec![1]), false);
     for command in [
-        Command::Initialize { server_uid: "00".into(), administrator },
+        Command::Initialize { server_uid: "00".into(), administrator, data_version: license::DATA_VERSION },
         Command::SetBrowserCertificate { certificate: Some(certificate) },
     ] {
         let request = Request { id: None, actor: "test".into(), command };

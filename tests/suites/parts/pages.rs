@@ -2,7 +2,7 @@
 
 use http::Uri;
 use pages::internals::{Done, Stage, Work, labels, mask, pending};
-use proto::admin::{PendingCertificate, ServerCertificates};
+use proto::admin::ServerCertificates;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -37,8 +37,6 @@ fn a_name_is_pending_until_its_certificate_is_used() {
     assert_eq!(pending(&certificate), None);
     certificate.host_common_name = "new".into();
     assert_eq!(pending(&certificate).as_deref(), Some("new"));
-    certificate.pending = Some(PendingCertificate { common_name: "asked".into(), ..Default::default() });
-    assert_eq!(pending(&certificate).as_deref(), Some("asked"));
 }
 
 /// The result after all tasks that are ready have run.

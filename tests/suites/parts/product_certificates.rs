@@ -32,8 +32,7 @@ impl Server {
         let mut server = Self { config, identity, state: State::default(), now: START };
         let password = server.sealer().seal(User::PASSWORD_CONTEXT, b"hash");
         let administrator = User::new("admin".into(), Role::SystemAdministrator, password, false);
-        server.run(Command::Initialize { server_uid: "00".into(), administrator });
-        server.run(Command::UseDataVersion { version: DATA_VERSION });
+        server.run(Command::Initialize { server_uid: "00".into(), administrator, data_version: DATA_VERSION });
         server
     }
 

@@ -299,8 +299,8 @@ async fn products_that_a_restored_server_does_not_know_return_with_their_certifi
 async fn a_job_does_not_return_to_a_restored_server_as_a_lasting_product() {
     let site = Site::new();
     let node = site.serve().await;
-    let command = site.token_command(site.va, "for-jobs", 0, 30, false).into();
-    assert_matches!(site.ledger.apply(Command::ForJobs { command }), Outcome::Created(_));
+    let command = site.token_command(site.va, "for-jobs", 0, 30, false);
+    assert_matches!(site.ledger.apply(fixtures::rig::for_jobs(command)), Outcome::Created(_));
     for renews_id in [false, true] {
         let (backup, dir) = (site.ledger.state(), tempfile::tempdir().unwrap());
         let mut job = Agent::open(dir.path(), settings(&site, &[&node]), Some(product("JOB"))).unwrap();

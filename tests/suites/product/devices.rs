@@ -44,6 +44,7 @@ async fn blanks_make_no_second_device_and_padded_instances_keep_working() {
         certificate: IdCertificate { serial: [7; 16], ..certificate },
         devices: Vec::new(),
         former_key: None,
+        first_request: None,
     });
     assert_eq!(site.instances(), 2);
     assert_eq!(registered("P", "OLD ").await, registered("P", "OLD").await);

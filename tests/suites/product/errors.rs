@@ -175,6 +175,10 @@ async fn an_account_that_central_has_not_certified_cannot_answer_yet() {
         max_uses: 0,
         export_controlled: false,
         replaces: None,
+        is_for_jobs: false,
+        never_expires: false,
+        user: String::new(),
+        group: None,
     };
     let made = matches!(site.ledger.apply(command), license::Outcome::Created(_));
     let node = site.serve().await;

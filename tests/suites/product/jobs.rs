@@ -17,7 +17,7 @@ const JOB_TOKEN: &str = "token-for-jobs";
 fn site_for_jobs(limit: u64) -> Site {
     let site = Site::new();
     site.set_policy(Policy { over_use: OverUse::Refuse, lease_seconds: 600, ..Policy::default() });
-    site.ledger.must(Command::ForJobs { command: site.token_command(site.va, JOB_TOKEN, limit, 30, false).into() });
+    site.ledger.must(fixtures::rig::for_jobs(site.token_command(site.va, JOB_TOKEN, limit, 30, false)));
     site
 }
 

@@ -307,9 +307,9 @@ async fn a_readmitted_product_keeps_the_user_and_group_of_a_token_from_after_the
     let group = Command::ChangeGroup { va: site.va, name: name.into(), add: vec![], remove: vec![], replace: false };
     let Outcome::Created(group) = site.ledger.apply(group) else { panic!("no group") };
     let token = "a-token-of-the-design-team";
-    let command = Box::new(fixtures::rig::create_token(site.va, product::token_hash(token), 30, 0, false));
+    let command = fixtures::rig::create_token(site.va, product::token_hash(token), 30, 0, false);
     let group = Some(license::GroupId(group));
-    site.ledger.apply(Command::WithHolder { user: "CORP\\ann".into(), group, command });
+    site.ledger.apply(fixtures::rig::held_by("CORP\\ann", group, command));
     let dir = tempfile::tempdir().unwrap();
     let mut agent = as_(&site, &node, dir.path(), product("SN1"));
     agent.register(token).await.unwrap();

@@ -77,7 +77,7 @@ fn sell(site: &Site, end: Option<Millis>) {
 async fn paused_jobs<const N: usize>(options: [&[&str]; N]) -> (Site, Node, [Job; N]) {
     let site = Site::new();
     sell(&site, None);
-    site.ledger.must(Command::ForJobs { command: site.token_command(site.va, JOB_TOKEN, 0, 30, false).into() });
+    site.ledger.must(fixtures::rig::for_jobs(site.token_command(site.va, JOB_TOKEN, 0, 30, false)));
     let node = site.serve().await;
     let mut jobs = options.map(|options| Job::start(&site, &node, options));
     for job in &mut jobs {

@@ -66,8 +66,6 @@ async fn a_denial_says_that_the_term_has_expired() {
     assert!(denial.cause.as_deref() == Some("expired") && denial.is_expired(), "{denial:?}");
     denial.cause = Some("other".into());
     assert!(!denial.is_expired(), "the value decides, not the words");
-    denial.cause = None;
-    assert!(denial.is_expired(), "an older server sends only the words");
 }
 
 #[tokio::test]

@@ -140,8 +140,14 @@ impl Site {
         let now = (clock.clock())();
         let ledger = MemoryLedger::new(clock.clock(), Checker::default());
         let administrator = User::new("admin".into(), Role::SystemAdministrator, Sealed(vec![1]), false);
-        assert_eq!(ledger.apply(Command::Initialize { server_uid: "00".repeat(16), administrator }), Outcome::Done);
-        ledger.apply(Command::UseDataVersion { version: license::DATA_VERSION });
+        assert_eq!(
+            ledger.apply(Command::Initialize {
+                server_uid: "00".repeat(16),
+                administrator,
+                data_version: license::DATA_VERSION
+            }),
+            Outcome::Done
+        );
         let sealer = Sealer::generate();
         let tls_ca = Authority::self_signed("Cluster CA", 3_650, now).unwrap();
         let root = Authority::self_signed("Vendor Root", 7_300, now).unwrap();
@@ -187,6 +193,8 @@ impl Site {
                 entitlements: entitlements(now),
                 response: [0; 32],
                 signed: None,
+                proofs: Default::default(),
+                term_ends: Default::default(),
             };
             assert_eq!(self.ledger.apply(command), Outcome::Done);
         }
@@ -222,6 +230,10 @@ impl Site {
             max_uses,
             export_controlled,
             replaces: None,
+            is_for_jobs: false,
+            never_expires: false,
+            user: String::new(),
+            group: None,
         }
     }
 
@@ -243,6 +255,9 @@ impl Site {
             signed: None,
             certified: None,
             receipts: Default::default(),
+            proofs: Default::default(),
+            term_ends: Default::default(),
+            lost_after: None,
         };
         assert_eq!(self.ledger.apply(complete), Outcome::Done);
     }

@@ -94,11 +94,9 @@ impl Cluster {
         }
         let administrator =
             User::new("admin".into(), license::Role::SystemAdministrator, license::Sealed(vec![1]), true);
-        let initialize = Command::Initialize { server_uid: "ab".repeat(16), administrator };
+        let initialize =
+            Command::Initialize { server_uid: "ab".repeat(16), administrator, data_version: license::DATA_VERSION };
         assert_eq!(cluster.propose(initialize).await, Outcome::Done);
-        // As `licraft init` does. Otherwise the leader does it in the middle of a test.
-        let version = Command::UseDataVersion { version: license::DATA_VERSION };
-        assert_eq!(cluster.propose(version).await, Outcome::Done);
         cluster
     }
 
@@ -249,10 +247,8 @@ impl Cluster {
         let transfer = pb::TransferRequest { from: Some(elected), to, last };
         let as_claimed = Claim { to, claimed };
         vec![
-            ("status", client.status(as_claimed.made(pb::StatusRequest {})).await.map(drop)),
             ("pre-vote", client.pre_vote(as_claimed.made(ballot)).await.map(drop)),
             ("vote", client.vote(as_claimed.made(ballot)).await.map(drop)),
-            ("append", client.append(as_claimed.made(append.clone())).await.map(drop)),
             ("heartbeats", streams.heartbeats(as_claimed.made(tokio_stream::once(append.clone()))).await.map(drop)),
             ("reports", streams.reports(as_claimed.made(tokio_stream::once(pb::StatusRequest {}))).await.map(drop)),
             ("append stream", client.append_stream(as_claimed.made(tokio_stream::once(append))).await.map(drop)),

@@ -310,8 +310,6 @@ impl Sim {
             first.membership().add_voter(id, info, Duration::from_secs(20), |_, _| {}).await.unwrap();
         }
         let done = first.ledger().propose(1 << 100, "init", initialize()).await;
-        let version = Command::UseDataVersion { version: license::DATA_VERSION };
-        first.ledger().propose(0, "init", version).await.unwrap();
         assert_eq!(done.unwrap(), Outcome::Done);
         sim
     }
@@ -428,5 +426,9 @@ pub fn request_account(name: &str) -> Command {
 
 fn initialize() -> Command {
     let administrator = User::new("admin".into(), license::Role::SystemAdministrator, license::Sealed(vec![1]), true);
-    Command::Initialize { server_uid: "00112233445566778899aabbccddeeff".into(), administrator }
+    Command::Initialize {
+        server_uid: "00112233445566778899aabbccddeeff".into(),
+        administrator,
+        data_version: license::DATA_VERSION,
+    }
 }

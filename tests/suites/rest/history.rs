@@ -9,8 +9,13 @@ use serde_json::json;
 /// Adds routine activity of products, which the server drops first.
 fn add_traffic(api: &Api, account: &str, count: u64) {
     let account = api.node.ledger.state().account_by_name(account).map(|account| account.id);
-    let event =
-        NewEvent { severity: Severity::Informational, account, kind: "usage-changed".into(), message: "m".into() };
+    let event = NewEvent {
+        severity: Severity::Informational,
+        account,
+        kind: "usage-changed".into(),
+        message: "m".into(),
+        values: None,
+    };
     for _ in 0..count {
         api.node.ledger.must(Command::NoteEvent { event: event.clone() });
     }
@@ -19,7 +24,6 @@ fn add_traffic(api: &Api, account: &str, count: u64) {
 #[test]
 fn a_follower_is_told_of_dropped_events_that_it_could_have_seen() {
     let api = Api::new();
-    api.node.ledger.must(Command::UseDataVersion { version: license::DATA_VERSION });
     let [server, busy, quiet] =
         [&["--server"][..], &["--account", "OTHER"], &["--account", "TEST"]].map(|of| api.token(of));
     let newest = || api.node.ledger.state().meta().last_event;

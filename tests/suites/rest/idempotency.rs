@@ -4,7 +4,6 @@ use super::{Answer, Api, fake};
 use axum::extract::Request;
 use calls::{Route, Service};
 use http::header::{AUTHORIZATION, CONTENT_TYPE};
-use license::{Command, DATA_VERSION};
 use raft::Ledger;
 use rest::{RestContext, router};
 use serde_json::{Value, json};
@@ -104,7 +103,6 @@ fn restart(api: &mut Api) {
 #[test]
 fn every_route_that_changes_something_honours_the_key() {
     let mut api = Api::new();
-    api.node.ledger.must(Command::UseDataVersion { version: DATA_VERSION });
     let token = api.token(&["--server", "--role", "system-administrator"]);
     api.products(&token, 1);
     api.post("/api/v1/users", &token, &json!({ "name": "ann", "password": "four unrelated words" })).ok();
@@ -168,7 +166,6 @@ fn every_route_that_changes_something_honours_the_key() {
 #[test]
 fn a_retry_after_a_lost_response_gets_the_same_client_and_transfers_once() {
     let mut api = Api::new();
-    api.node.ledger.must(Command::UseDataVersion { version: DATA_VERSION });
     let token = api.token(&["--server", "--role", "system-administrator"]);
     let post = |path: &str, body| Sample { method: "POST".into(), path: format!("/api/v1/{path}"), body };
 

@@ -7,7 +7,6 @@ use documents::{Invitation, VendorString};
 fn only_an_administrator_adds_a_vendor_and_an_operator_repeats_the_call() {
     const PATH: &str = "/api/v1/invitations/accept";
     let api = Api::new();
-    api.node.ledger.must(license::Command::UseDataVersion { version: license::DATA_VERSION });
     let root = pki::ca::Authority::self_signed("Acme Vendor Root", 1, license::Millis(1 << 40)).unwrap();
     let vendor = VendorString::new("https://central.invalid", root.cert_der());
     let invitation = Invitation::new(vendor, pki::registration::RegistrationCode::generate(), "Corp A/S", "Lab");

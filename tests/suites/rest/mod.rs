@@ -543,7 +543,7 @@ fn rest_can_change_everything_that_the_command_line_can() {
     assert_eq!(api.get("/api/v1/cluster", &admin).ok()["cluster"], "normal");
     let audit = api.get("/api/v1/audit?limit=1000", &admin).ok();
     let last = audit.as_array().unwrap().last().unwrap();
-    assert_eq!(last["detail"], "central-url=https://central.example.com");
+    assert_eq!(last["detail"], "central-url: (none) → https://central.example.com");
     assert!(last["actor"].as_str().unwrap().starts_with("api client "));
 }
 
@@ -719,7 +719,7 @@ fn a_search_finds_the_same_on_pages_by_rest_and_on_the_command_line() {
             "/product-instances",
             format!("{test}/product-instances"),
             "serialNumber",
-            [("ROUTER-0", 1), ("Out of Compliance", 3), ("default", 3)],
+            [("ROUTER-0", 1), ("Out of Compliance", 2), ("default", 3)],
         ),
         ("user", "/users", "/api/v1/users".to_owned(), "name", [("ADM", 1), ("active", 0), ("off", 0)]),
         (

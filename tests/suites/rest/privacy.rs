@@ -5,8 +5,6 @@ use super::*;
 #[test]
 fn only_a_system_administrator_erases_a_user() {
     let api = Api::new();
-    let version = license::DATA_VERSION;
-    api.node.ledger.must(license::Command::UseDataVersion { version });
     api.node.run(&["rules", "cap", "ENH", "ann", "1", "--account", "TEST"]).success();
     let [admin, operator] =
         ["system-administrator", "system-operator"].map(|role| api.token(&["--server", "--role", role]));

@@ -50,6 +50,15 @@ fn membership() -> Entry {
     Entry { log_id: log_id(1, 1), payload: openraft::EntryPayload::Membership(membership) }
 }
 
+/// An entry as the first release has written it: its state begins without a version.
+fn entry(term: u64, index: u64) -> Entry {
+    let mut requests = commands(index);
+    if let Command::Initialize { data_version, .. } = &mut requests[0].command {
+        *data_version = 0;
+    }
+    entry_with(term, index, requests)
+}
+
 /// Two entries, a blank one and a membership, a vote and a committed id.
 async fn sample(dir: &Path) -> Node {
     let mut node = Node::open(dir, StoreOptions { segment_bytes: 64 << 10, ..options() }).unwrap();
@@ -66,7 +75,8 @@ async fn the_batch_of_format_1() {
         _ => unreachable!(),
     });
     let batch = Envelope(bytes.clone().into()).open(log_id(1, 0).leader_id, None).unwrap();
-    assert_eq!(batch.requests, commands(0));
+    let Command::Initialize { administrator, data_version: 0, .. } = &batch.requests[0].command else { panic!() };
+    assert_eq!((&*administrator.name, administrator.role), ("admin", Role::SystemAdministrator));
     assert_eq!(Envelope::seal(&batch, &|_| Some(Seal::default())).unwrap().0, bytes);
 }
 
@@ -86,6 +96,7 @@ fn the_products_commands_of_format_1() {
             certificate: certificate.clone(),
             devices: vec![],
             former_key: None,
+            first_request: None,
         },
         numbered(InstanceAction::Authorize { usage: vec![("LICENSE_A".into(), 1_000)] }),
         numbered(InstanceAction::RenewAuthorization),
@@ -99,9 +110,26 @@ fn the_products_commands_of_format_1() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_image_records_of_format_1() {
-    let records: Vec<Record> = expected(1).records().map(|(_, record)| record).collect();
+    let mut state = State::default();
+    for index in 0..=1 {
+        let openraft::EntryPayload::Normal(envelope) = entry(1, index).payload else { unreachable!() };
+        let batch = envelope.open(log_id(1, index).leader_id, None).unwrap();
+        former::apply(&mut state, batch.stamp, &batch.requests[0], &mut Changes::new());
+    }
+    let records: Vec<Record> = state.records().map(|(_, record)| record).collect();
     let bytes = golden("image-records-1.bin", || codec::encode(&records).unwrap());
     assert_eq!(codec::decode::<Vec<Record>>(&bytes).unwrap(), records);
+}
+
+#[test]
+fn the_commands_and_records_of_version_2() {
+    let bytes = golden("commands-2.bin", || unreachable!());
+    assert!(codec::encode(&codec::decode::<Vec<super::results::Requests>>(&bytes).unwrap()).unwrap() == bytes);
+    let bytes = golden("records-2.bin", || unreachable!());
+    let records: Vec<Record> = codec::decode(&bytes).unwrap();
+    let tables = std::collections::BTreeSet::from_iter(records.iter().map(|record| record.key().to_bytes()[0]));
+    assert!(tables.is_superset(&(27..=33).collect()), "the tables of version 2 are not all in {tables:?}");
+    assert!(codec::encode(&records).unwrap() == bytes);
 }
 
 /// A pool and its history: a license purchased on three days.
@@ -138,7 +166,16 @@ fn the_usage_records_of_format_1() {
     let entitled = entitlements(10);
     carry_out(
         20_000,
-        Command::ActivateAccount { account, ca_chain, signer_cert, entitlements: entitled, response, signed: None },
+        Command::ActivateAccount {
+            account,
+            ca_chain,
+            signer_cert,
+            entitlements: entitled,
+            response,
+            signed: None,
+            proofs: Default::default(),
+            term_ends: Default::default(),
+        },
     );
     for (seq, day) in [(1, 20_001), (2, 20_031)] {
         carry_out(day, Command::BeginSync { account });
@@ -153,6 +190,9 @@ fn the_usage_records_of_format_1() {
                 signed: None,
                 certified: None,
                 receipts: Default::default(),
+                proofs: Default::default(),
+                term_ends: Default::default(),
+                lost_after: None,
             },
         );
     }

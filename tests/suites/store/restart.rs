@@ -260,3 +260,64 @@ async fn a_panic_while_entries_are_applied_stops_the_store() {
     assert!(handle.failed().borrow().is_some());
     handle.close();
 }
+
+/// Such a replay would give this node other bytes than the rest of its cluster has.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_log_from_before_the_last_release_is_only_replayed_to_convert_it() {
+    use license::{Command, Member, Millis, OLDEST_DATA_VERSION, Request};
+    let member = Member {
+        node_id: 1,
+        name: "primary-node".into(),
+        public_address: "10.0.0.5".into(),
+        cluster_address: "10.0.0.5:7441".into(),
+        witness: false,
+        key_hash: [1; 32],
+        joined: Millis(0),
+        retired: None,
+    };
+    for founded_with in [OLDEST_DATA_VERSION - 1, OLDEST_DATA_VERSION] {
+        let mut first = commands(0).remove(0).command;
+        if let Command::Initialize { data_version, .. } = &mut first {
+            *data_version = 0;
+        }
+        let log = [
+            first,
+            Command::UseDataVersion { version: founded_with },
+            Command::PutMember { member: member.clone() },
+            Command::UseDataVersion { version: OLDEST_DATA_VERSION },
+        ];
+        let entry = |(index, command)| entry_with(1, index, vec![Request { id: None, actor: "test".into(), command }]);
+        let dir = tempfile::tempdir().unwrap();
+        let mut node = Node::open(dir.path(), options()).unwrap();
+        let written = node.write((0..).zip(log).map(entry).collect()).await;
+        let is_older = founded_with < OLDEST_DATA_VERSION;
+        assert_eq!(written.is_err(), is_older);
+        node.close();
+        assert_eq!(Store::base_version(dir.path()).unwrap() < Some(OLDEST_DATA_VERSION), is_older);
+        let older = Store::read_older(dir.path(), options()).await.unwrap();
+        assert_eq!(older.map(|older| (older.index, older.state.data_version())), is_older.then_some((3, 11)));
+    }
+}
+
+/// A node that joins a cluster of the last release applies its log from the first entry.
+#[tokio::test(flavor = "multi_thread")]
+async fn the_whole_log_of_the_last_release_gives_the_bytes_of_its_image() {
+    let mut digests = Vec::new();
+    for has_image in [true, false] {
+        let dir = tempfile::tempdir().unwrap();
+        let mut unpack = std::process::Command::new("tar");
+        unpack.args(["--no-same-owner", "-xzf"]).arg(testkit::pins::Release::last().file("killed.tar.gz"));
+        assert!(unpack.arg("-C").arg(dir.path()).status().unwrap().success());
+        let store = dir.path().join("primary-node/raft");
+        if !has_image {
+            std::fs::remove_dir_all(store.join("image")).unwrap();
+        }
+        let mut node = Node::open(&store, StoreOptions { disk_reserve_bytes: 0, ..StoreOptions::default() }).unwrap();
+        assert_eq!(node.handle.state().is_initialized(), has_image);
+        node.recover().await.unwrap();
+        assert!(node.handle.state().instance_count() > 10);
+        digests.push(node.digest());
+        node.close();
+    }
+    assert_eq!(digests[0], digests[1]);
+}

@@ -496,7 +496,14 @@ async fn an_entry_with_a_replaced_key_counts_as_empty_and_one_with_an_unknown_ke
         bridges: vec![vec![1]],
         key: known.seal_with(key, ServerCertificate::CA_KEY_CONTEXT, b"key").unwrap(),
     };
-    let change = Command::BeginResealing { key, previous: old, cluster_ca, server_key: None, node_keys: [].into() };
+    let change = Command::BeginResealing {
+        key,
+        previous: old,
+        cluster_ca,
+        server_key: None,
+        node_keys: [].into(),
+        ca_link: None,
+    };
     let change = vec![Request { id: None, actor: "test".into(), command: change }];
     let entry = |(index, key, requests)| {
         let (epoch, stamp) = (Epoch::default(), Stamp::at(Millis(1_000)));

@@ -29,6 +29,7 @@ pub fn commands(index: u64) -> Vec<Request> {
         Command::Initialize {
             server_uid: "0123456789abcdef0123456789abcdef".into(),
             administrator: User::new("admin".into(), Role::SystemAdministrator, license::Sealed(vec![1]), false),
+            data_version: license::DATA_VERSION,
         }
     } else {
         Command::NoteEvent {
@@ -37,6 +38,7 @@ pub fn commands(index: u64) -> Vec<Request> {
                 account: None,
                 kind: "test".into(),
                 message: format!("entry {index}"),
+                values: None,
             },
         }
     };

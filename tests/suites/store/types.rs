@@ -1,7 +1,7 @@
 //! Stored types only gain fields and variants at their end. The types of each data version are in `tests/data/golden`.
 
 use super::golden::golden_of_version;
-use license::DATA_VERSION;
+use license::{DATA_VERSION, OLDEST_DATA_VERSION};
 use quote::ToTokens;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -118,8 +118,18 @@ fn stored_types_grow_only_at_their_end_and_with_a_new_data_version() {
     assert!(
         golden(DATA_VERSION, &now) == now,
         "a stored type has grown: increase DATA_VERSION if it was released (src/base/license/version.rs), name what is new in \
-         Command::data_version, and regenerate the golden files as docs/extending.md says"
+         Command::is_new, and regenerate the golden files as docs/extending.md says"
     );
+}
+
+#[test]
+fn each_new_command_waits_for_the_upgrade() {
+    let now = types();
+    let released = golden(OLDEST_DATA_VERSION, &now)["license::Command"].len();
+    let is_new = include_str!("../../../src/base/license/command/version.rs");
+    for command in &now["license::Command"][released..] {
+        assert!(is_new.contains(&format!("Self::{command} ")), "name {command} in Command::is_new");
+    }
 }
 
 #[test]

@@ -1,19 +1,50 @@
-//! The pinned requests of data version 12: those of version 11, then the upgrade. While the version is open, add a request
-//! for each new effect here.
+//! The pinned requests of data version 12. While the version is open, add a request for each new effect here.
 
-use super::results::{Requests, pinned};
-use super::version_6::Server;
+use super::results::Requests;
 use fixtures::rig::{Rig, authorize, complete, create_token, entitlement, perpetual, register};
 use license::*;
 
+struct Server {
+    state: State,
+    requests: Requests,
+}
+
+impl Server {
+    /// A server of the last release with an account, after an upgrade to `version`.
+    fn upgraded_to(version: u64) -> Self {
+        let mut rig = Rig::of_version(OLDEST_DATA_VERSION);
+        rig.active_account("Site", Vec::new());
+        let requests = rig.past.into_iter().map(|(at, request)| (Millis(at), request)).collect();
+        let mut server = Self { state: rig.state, requests };
+        server.run(disk_alert("old"));
+        server.run(Command::UseDataVersion { version });
+        assert_eq!(server.state.data_version(), version);
+        server
+    }
+
+    fn run(&mut self, command: Command) -> Outcome {
+        self.run_at(self.state.now().plus(20_000), command)
+    }
+
+    fn run_at(&mut self, at: Millis, command: Command) -> Outcome {
+        let request = Request { id: None, actor: "ann".into(), command: self.state.for_log(command).unwrap() };
+        let outcome = self.state.apply(Stamp::at(at), &request, &mut Changes::new());
+        assert_eq!(self.state.check(), [""; 0]);
+        self.requests.push((at, request));
+        outcome
+    }
+}
+
+fn disk_alert(node: &str) -> Command {
+    NewAlert::new(node, Severity::Major, AlertValues::DiskSpaceLow { node: Text::new(node), mebibytes: 64 }).command()
+}
+
 pub fn requests() -> Vec<Requests> {
-    let mut server = Server::after(pinned(11).pop().unwrap());
-    server.run(Command::UseDataVersion { version: 12 });
-    assert_eq!(server.state.data_version(), 12);
+    let mut server = defaults(12);
     channel_progress(&mut server);
     addresses(&mut server);
     wrong_time(&mut server);
-    vec![server.requests, defaults(11), defaults(12)]
+    vec![server.requests, defaults(11).requests]
 }
 
 fn addresses(server: &mut Server) {
@@ -26,6 +57,17 @@ fn addresses(server: &mut Server) {
     server.run(Command::NoteAddresses { notes });
     server.run(Command::DismissStranded { instances: vec![id, job] });
     assert_eq!(Vec::from_iter(server.state.job_hosts().map(|(id, _)| id)), [other_job]);
+    let member = Member {
+        node_id: 1,
+        name: "primary".into(),
+        public_address: "10.0.0.5".into(),
+        cluster_address: "10.0.0.5:7441".into(),
+        witness: false,
+        key_hash: [1; 32],
+        joined: Millis(0),
+        retired: None,
+    };
+    server.run(Command::PutMember { member });
     server.run(Command::Advertise { node_id: 1, address: Some("203.0.113.5:9443".into()) });
     assert!(server.state.advertised(1).is_some());
 }
@@ -43,12 +85,9 @@ fn wrong_time(server: &mut Server) {
 }
 
 /// What version 12 decides differently for a customer who has set no option.
-fn defaults(version: u64) -> Requests {
+fn defaults(version: u64) -> Server {
     let is_new = version == 12;
-    let mut rig = Rig::initialized();
-    rig.active_account("Site", Vec::new());
-    let mut server = Server::after(rig.past.into_iter().map(|(at, request)| (Millis(at), request)).collect());
-    server.run(Command::UseDataVersion { version });
+    let mut server = Server::upgraded_to(version);
     let account = server.state.accounts().next().unwrap();
     assert_eq!(account.sync.scheduled_since, Millis(0), "nobody has chosen a schedule");
     assert_eq!(matches!(account.sync.schedule, Schedule::Daily { .. }), is_new);
@@ -84,7 +123,7 @@ fn defaults(version: u64) -> Requests {
     let granted = |tag| response.licenses.iter().find(|license| license.tag == tag);
     assert_eq!([granted("ENDED").is_none(), granted("RULED").is_none()], [is_new; 2]);
     assert_eq!(granted("GRACE").unwrap().valid_until == Some(day(101)), is_new);
-    server.requests
+    server
 }
 
 /// A channel gets its second notice before the first one, and has an incident.
@@ -107,12 +146,10 @@ fn channel_progress(server: &mut Server) {
     };
     server.run(Command::SetReceiver { receiver });
     for node in ["a", "b"] {
-        let values = AlertValues::DiskSpaceLow { node: Text::new(node), mebibytes: 64 };
-        server.run(NewAlert::new(node, Severity::Major, values).command(&server.state));
+        server.run(disk_alert(node));
     }
     let delivered = server.state.receiver("duty").unwrap().delivered;
     let progress = ChannelProgress { ahead: [delivered + 2].into(), incidents: Some([7].into()) };
-    let options = CommandOptions { progress: Some(Box::new(progress)), ..CommandOptions::default() };
     let delivery = DeliveryAttempt { receiver: "duty".into(), ..DeliveryAttempt::default() };
-    server.run(server.state.command_with(Command::NoteDelivery { delivery, sent: Sent::Notice(delivered) }, options));
+    server.run(Command::NoteDelivery { delivery, sent: Sent::Notice(delivered), progress: Some(progress.into()) });
 }

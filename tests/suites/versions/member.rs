@@ -49,8 +49,12 @@ impl Member {
             ["found"] => {
                 self.replica.membership().initialize(info(self.id, &self.address)).await?;
                 let administrator = User::new("admin".into(), Role::SystemAdministrator, Sealed(vec![1]), false);
-                self.propose(Command::Initialize { server_uid: "ab".repeat(16), administrator }).await?;
-                self.propose(Command::UseDataVersion { version: license::DATA_VERSION }).await?
+                self.propose(Command::Initialize {
+                    server_uid: "ab".repeat(16),
+                    administrator,
+                    data_version: license::DATA_VERSION,
+                })
+                .await?
             }
             ["finish"] => self.propose(Command::UseDataVersion { version: license::DATA_VERSION }).await?,
             ["add", id, address] => {

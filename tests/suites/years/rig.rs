@@ -82,8 +82,7 @@ impl Rig {
         let central = Service::create(&home, "Test", None, &Caller::operator("shop"), clock).unwrap();
         let root = VendorRoot::from_file(&home.join("vendor-root.pem")).unwrap();
         let administrator = User::new("admin".into(), Role::SystemAdministrator, Sealed(vec![1]), false);
-        ledger.must(Command::Initialize { server_uid: "01".repeat(16), administrator });
-        ledger.must(Command::UseDataVersion { version: DATA_VERSION });
+        ledger.must(Command::Initialize { server_uid: "01".repeat(16), administrator, data_version: DATA_VERSION });
         let create = |command| match ledger.must(command) {
             Outcome::Created(id) => id,
             other => panic!("{other:?}"),
@@ -298,6 +297,10 @@ impl Rig {
             max_uses: 1,
             export_controlled: false,
             replaces: None,
+            is_for_jobs: false,
+            never_expires: false,
+            user: String::new(),
+            group: None,
         });
         let url = "url=https://server.invalid/SmartTransport";
         let usual = [url, "pid=CAD", &sn, "product_type=CAD", "software_version=2.0", "require_proof=true"];

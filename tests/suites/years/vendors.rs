@@ -45,6 +45,7 @@ fn add_vendor(rig: &Rig, central: &Service) -> (VendorId, VendorRoot) {
         root: root.pem(),
         url: String::new(),
         adopted: Vec::new(),
+        root_hash: None,
     };
     let vendor = VendorId(created(rig, command));
     rig.ledger.must(Command::ShareDemand { vendor, is_shared: true });

@@ -7,14 +7,11 @@ use super::super::error::CliError;
 use super::super::stream;
 use super::super::terminal::Yes;
 use crate::cli::console::errln;
-use calls::PairMode;
 use license::{Settings, Stranded};
-use net::{AdminError, Kind};
 use proto::admin::deploy_reply::Reply;
 use proto::admin::{
     AlertsClient, CertificatesClient, ClusterClient, ClusterStatus, DeployRequest, ListAlertsRequest,
-    ListSettingsRequest, ListTokensRequest, NodeRole, NodeState, ServerCertificates, SettingsClient,
-    ShowCertificatesRequest, StatusRequest, TokensClient,
+    ListTokensRequest, NodeRole, NodeState, ServerCertificates, ShowCertificatesRequest, StatusRequest, TokensClient,
 };
 use std::process::ExitCode;
 
@@ -55,13 +52,6 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
     let client = context.active_client().await?;
     let vip: Vec<String> = args.vip.iter().map(ToString::to_string).collect();
     let names = ha::addresses::names::parse(&args.name)?;
-    if !names.is_empty() && !knows(&client, Settings::NAMES).await? {
-        return Err(ha::addresses::names::too_old().into());
-    }
-    if args.tiebreaker.is_some() && !knows(&client, PairMode::TIEBREAKER_SETTING).await? {
-        let error = AdminError::new(Kind::ClusterState, "this node runs a version without tiebreakers");
-        return Err(error.hint("upgrade both nodes first").into());
-    }
     if let Some(warning) = warning(&client, &vip, &names).await? {
         errln!("WARNING: {warning}");
         if !args.dry_run {
@@ -97,12 +87,6 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
         }
     }
     Ok(ExitCode::SUCCESS)
-}
-
-/// Whether the node has this setting. An older node would ignore the option for it, and report success.
-async fn knows(client: &Client, key: &str) -> Result<bool, CliError> {
-    let reply = client.direct(ListSettingsRequest::default(), SettingsClient::list).await?;
-    Ok(reply.settings.iter().any(|setting| setting.key == key))
 }
 
 /// What happens to the products of a stand-alone server. Their connection strings lead to that node alone.

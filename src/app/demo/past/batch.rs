@@ -102,6 +102,7 @@ async fn register(server: &Server, token: &str, user: &str, now: Millis) -> Resu
         },
         devices: Vec::new(),
         former_key: None,
+        first_request: None,
     };
     match commit(&*server.ledger, "product", command).await? {
         Outcome::Registered(registered) => Ok(registered.instance),

@@ -103,10 +103,11 @@ async fn install(past: &Past, customer: &str) -> Result<(Server, Core)> {
     let sealer = Sealer::generate();
     let no_password = pki::passwords::seal(&sealer, "");
     let administrator = User::new(ADMINISTRATOR.into(), Role::SystemAdministrator, no_password, true);
-    let first = vec![
-        Command::Initialize { server_uid: hex::encode(pki::random::bytes::<16>()), administrator },
-        Command::UseDataVersion { version: DATA_VERSION },
-    ];
+    let first = vec![Command::Initialize {
+        server_uid: hex::encode(pki::random::bytes::<16>()),
+        administrator,
+        data_version: DATA_VERSION,
+    }];
     let mut server = Server::found(past, sealer, first, customer, "Production").await?;
     let token = server.token(server.default_va, "").await?;
     let product = Product { number: 1, host: "main", product_type: "Call Manager", licenses: &[] };

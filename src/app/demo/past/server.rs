@@ -9,7 +9,7 @@ use axum::body::{Body, to_bytes};
 use central::admin::Request;
 use documents::Digest;
 use ledger::{Ledger, MemoryLedger};
-use license::{Account, AccountId, AccountRequest, Command, CommandOptions, Millis, Outcome, Token, VirtualAccountId};
+use license::{Account, AccountId, AccountRequest, Command, Millis, Outcome, Token, VirtualAccountId};
 use pki::registration::RegistrationCode;
 use pki::seal::Sealer;
 use product::{ProductContext, Serving, token_hash};
@@ -101,9 +101,12 @@ impl Server {
             max_uses: 0,
             export_controlled: false,
             replaces: None,
+            is_for_jobs,
+            never_expires: true,
+            user: String::new(),
+            group: None,
         };
-        let options = CommandOptions { is_for_jobs, never_expires: true, ..CommandOptions::default() };
-        create(&*self.ledger, self.ledger.state().command_with(command, options)).await?;
+        create(&*self.ledger, command).await?;
         Ok(text)
     }
 

@@ -5,7 +5,7 @@ use crate::alerts::{Alert, AlertKey};
 use crate::basics::{AccountId, Millis, Place, VirtualAccountId, names};
 use crate::frozen::sentence_erasure;
 use crate::history::Event;
-use crate::messages::{AlertView, EventValues, Field};
+use crate::messages::{EventValues, Field};
 use crate::secrets::Sealed;
 use crate::state::State;
 use crate::terms::License;
@@ -118,10 +118,10 @@ impl Rights {
 
     /// Whether the caller may see an alert. Its values know a virtual account by its ID, whatever its name is now.
     #[must_use]
-    pub fn sees_view(&self, view: AlertView<'_>, state: &State) -> bool {
+    pub fn sees_alert(&self, alert: &Alert, state: &State) -> bool {
         let sees = |place| self.may(Action::Look, place, state);
         let sees_pool = || {
-            let Some(mut values) = view.values.cloned() else { return self.sees_source(view.alert, state) };
+            let Some(mut values) = alert.values.as_deref().cloned() else { return self.sees_source(alert, state) };
             let mut seen = Vec::new();
             values.visit(&mut |field| {
                 if let Field::VirtualAccount(va) = field {
@@ -130,8 +130,8 @@ impl Rights {
             });
             !seen.is_empty() && !seen.contains(&false)
         };
-        (sees(view.account.map_or(Place::Server, Place::Account)) || sees_pool())
-            && self.limit.as_ref().is_none_or(|limit| limit.sees_view(view, state))
+        (sees(alert.account.map_or(Place::Server, Place::Account)) || sees_pool())
+            && self.limit.as_ref().is_none_or(|limit| limit.sees_alert(alert, state))
     }
 
     /// Whether the source of an alert is in one of the caller's virtual accounts: `account/virtual account/license`. An

@@ -12,7 +12,7 @@ pub enum AlertKind {
     AccountPending,
     ClusterDegraded,
     WitnessLost,
-    /// The certificate for products does not have the new common name yet.
+    /// Only among the cleared alerts of older releases.
     CommonNamePending,
     CertificateExpiring,
     LicensesExpiring,
@@ -67,56 +67,56 @@ pub(crate) enum RaisedBy {
 }
 
 macro_rules! kinds {
-    ($($kind:ident: $name:literal, $title:literal, $by:ident, $version:literal;)+) => {
+    ($($kind:ident: $name:literal, $title:literal, $by:ident;)+) => {
         names!(AlertKind { $(Self::$kind => $name,)+ });
 
         impl AlertKind {
             const EVERY: &[Self] = &[$(Self::$kind),+];
 
-            const fn facts(self) -> (&'static str, RaisedBy, u64) {
+            const fn facts(self) -> (&'static str, RaisedBy) {
                 match self {
-                    $(Self::$kind => ($title, RaisedBy::$by, $version),)+
+                    $(Self::$kind => ($title, RaisedBy::$by),)+
                 }
             }
         }
     };
 }
 
-// The stable name, the title, who raises it, and the first data version in which commands can name it.
+// The stable name, the title, and who raises it.
 kinds! {
-    InsufficientLicenses: "insufficient-licenses", "Insufficient Licenses", Records, 1;
-    SynchronizationOverdue: "synchronization-overdue", "Synchronization Overdue", Records, 1;
-    SynchronizationFailed: "synchronization-failed", "Synchronization Failed", Records, 1;
-    AccountPending: "account-pending", "Account Pending", Records, 1;
-    ClusterDegraded: "cluster-degraded", "Cluster Degraded", Node, 1;
-    WitnessLost: "witness-lost", "Witness Lost", Node, 1;
-    CommonNamePending: "common-name-pending", "Common Name Pending", Records, 1;
-    CertificateExpiring: "certificate-expiring", "Certificate Expiring", Records, 1;
-    LicensesExpiring: "licenses-expiring", "Licenses Expiring", Records, 1;
-    LicensesExpired: "licenses-expired", "Licenses Expired", Records, 1;
-    FailedToConnect: "product-instance-failed-to-connect", "Product Instance Failed to Connect", Records, 1;
-    FailedToRenew: "product-instance-failed-to-renew", "Product Instance Failed to Renew", Records, 1;
-    DiskSpace: "disk-space", "Disk Space", Node, 1;
-    ClockSkew: "clock-skew", "Clock Skew", Node, 1;
-    Conflict: "conflict", "Conflict", Node, 1;
-    DeviceClaimed: "device-claimed", "Device Claimed", Records, 1;
-    NodeMoved: "node-moved", "Node Moved", Node, 1;
-    DuplicateInstance: "duplicate-product-instance", "Duplicate Product Instance", Records, 1;
-    BorrowedUnknown: "borrowed-licenses-unknown", "Borrowed Licenses Unknown", Records, 1;
-    LicensesRunningOut: "licenses-running-out", "Licenses Running Out", Node, 1;
-    BackupFailed: "backup-failed", "Backup Failed", Node, 1;
-    NoticesDelayed: "notices-delayed", "Notices Delayed", Node, 1;
-    LicensesDenied: "licenses-denied", "Licenses Denied", Node, 6;
-    ProofExpiring: "proof-expiring", "Proof Expiring", Node, 6;
-    ProofExpired: "proof-expired", "Proof Expired", Node, 6;
-    SynchronizationNeeded: "synchronization-needed", "Synchronization Needed", Node, 6;
-    TokenExpiring: "token-expiring", "Token Expiring", Node, 7;
-    TokenRejected: "token-rejected", "Token Rejected", Node, 7;
-    CredentialExpiring: "credential-expiring", "Credential Expiring", Node, 7;
-    RuleBypassed: "rule-bypassed", "Rule Bypassed", Node, 8;
-    LicensesSuspended: "licenses-suspended", "Licenses Suspended", Records, 10;
-    ProductsStranded: "products-stranded", "Products Stranded", Node, 11;
-    PortUnavailable: "port-unavailable", "Port Unavailable", Node, 11;
+    InsufficientLicenses: "insufficient-licenses", "Insufficient Licenses", Records;
+    SynchronizationOverdue: "synchronization-overdue", "Synchronization Overdue", Records;
+    SynchronizationFailed: "synchronization-failed", "Synchronization Failed", Records;
+    AccountPending: "account-pending", "Account Pending", Records;
+    ClusterDegraded: "cluster-degraded", "Cluster Degraded", Node;
+    WitnessLost: "witness-lost", "Witness Lost", Node;
+    CommonNamePending: "common-name-pending", "Common Name Pending", Records;
+    CertificateExpiring: "certificate-expiring", "Certificate Expiring", Records;
+    LicensesExpiring: "licenses-expiring", "Licenses Expiring", Records;
+    LicensesExpired: "licenses-expired", "Licenses Expired", Records;
+    FailedToConnect: "product-instance-failed-to-connect", "Product Instance Failed to Connect", Records;
+    FailedToRenew: "product-instance-failed-to-renew", "Product Instance Failed to Renew", Records;
+    DiskSpace: "disk-space", "Disk Space", Node;
+    ClockSkew: "clock-skew", "Clock Skew", Node;
+    Conflict: "conflict", "Conflict", Node;
+    DeviceClaimed: "device-claimed", "Device Claimed", Records;
+    NodeMoved: "node-moved", "Node Moved", Node;
+    DuplicateInstance: "duplicate-product-instance", "Duplicate Product Instance", Records;
+    BorrowedUnknown: "borrowed-licenses-unknown", "Borrowed Licenses Unknown", Records;
+    LicensesRunningOut: "licenses-running-out", "Licenses Running Out", Node;
+    BackupFailed: "backup-failed", "Backup Failed", Node;
+    NoticesDelayed: "notices-delayed", "Notices Delayed", Node;
+    LicensesDenied: "licenses-denied", "Licenses Denied", Node;
+    ProofExpiring: "proof-expiring", "Proof Expiring", Node;
+    ProofExpired: "proof-expired", "Proof Expired", Node;
+    SynchronizationNeeded: "synchronization-needed", "Synchronization Needed", Node;
+    TokenExpiring: "token-expiring", "Token Expiring", Node;
+    TokenRejected: "token-rejected", "Token Rejected", Node;
+    CredentialExpiring: "credential-expiring", "Credential Expiring", Node;
+    RuleBypassed: "rule-bypassed", "Rule Bypassed", Node;
+    LicensesSuspended: "licenses-suspended", "Licenses Suspended", Records;
+    ProductsStranded: "products-stranded", "Products Stranded", Node;
+    PortUnavailable: "port-unavailable", "Port Unavailable", Node;
 }
 
 impl AlertKind {
@@ -136,11 +136,5 @@ impl AlertKind {
 
     pub(crate) const fn raised_by(self) -> RaisedBy {
         self.facts().1
-    }
-
-    /// The first version of the data in which commands can name this kind.
-    #[must_use]
-    pub fn data_version(self) -> u64 {
-        self.facts().2
     }
 }

@@ -112,12 +112,6 @@ impl State {
         newer.filter(|notice| receiver.wants(&notice.alert) && !receiver.is_done_with(notice.seq))
     }
 
-    /// Whether all nodes store a [`ChannelProgress`].
-    #[must_use]
-    pub fn has_channel_progress(&self) -> bool {
-        self.data_version() >= 12
-    }
-
     /// Newest first.
     pub fn deliveries(&self) -> impl Iterator<Item = &DeliveryAttempt> + Send + '_ {
         self.deliveries.values().rev().map(|delivery| &**delivery)

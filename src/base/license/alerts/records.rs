@@ -3,7 +3,9 @@
 use super::AlertKind;
 use crate::basics::{AccountId, Millis};
 use crate::history::Severity;
+use crate::messages::AlertValues;
 use serde::{Deserialize, Serialize};
+use std::sync::Arc;
 
 /// The identity of an alert. There is one for each kind and source.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -20,12 +22,14 @@ pub struct Alert {
     pub account: Option<AccountId>,
     pub raised: Millis,
     pub due: Option<Millis>,
-    /// This and `action` are not stored if the alert has [`crate::AlertValues`].
+    /// This and `action` are not stored if the alert has `values`.
     pub message: String,
     /// How to solve it.
     pub action: String,
     /// It stays open until its cause is gone, but no longer counts as new.
     pub acknowledged: Option<Acknowledgement>,
+    /// `None` for an alert that an older release has stored as sentences.
+    pub values: Option<Arc<AlertValues>>,
 }
 
 /// The acknowledgement of an alert.
@@ -46,12 +50,4 @@ pub struct PastAlert {
     pub cleared: Millis,
     /// The actor whose request removed the cause; see [`crate::Event::actor`].
     pub cleared_by: String,
-}
-
-impl Alert {
-    /// [`Apply::store_alert`](crate::state::Apply::store_alert) sets the time at which it was raised.
-    pub(crate) fn new(key: AlertKey, severity: Severity, message: String, action: impl Into<String>) -> Self {
-        let action = action.into();
-        Self { key, severity, account: None, raised: Millis(0), due: None, message, action, acknowledged: None }
-    }
 }

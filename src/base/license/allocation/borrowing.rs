@@ -3,15 +3,13 @@
 use super::{AllocationRule, Occasion, RuleKind, RuleTarget};
 use crate::basics::LicenseId;
 use crate::products::Instance;
-use crate::state::State;
+use crate::state::{State, overridable};
 use crate::terms::License;
 
 impl State {
     /// The rule that keeps an instance from borrowing `count`, as text.
     pub(crate) fn rule_against_borrowing(&self, instance: &Instance, license: &License, count: u64) -> Option<String> {
-        if !self.has_rule_files() {
-            return None;
-        }
+        overridable!(self, rule_against_borrowing());
         let named =
             |id, rule: String| if id == license.id { rule } else { format!("{rule} (\"{}\")", self.rule_tag(id)) };
         let excluding = |id| {

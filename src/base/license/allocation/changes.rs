@@ -159,8 +159,7 @@ impl RuleChanges {
                 let remove = stored.difference(members).cloned().collect();
                 self.groups.push(GroupChange { va, name: name.clone(), add, remove });
             }
-            // During an upgrade, the members stay too. Only an export cannot tell yet that they are external.
-            if state.has_external_groups() && kinds != external_kinds(state, va, name) {
+            if kinds != external_kinds(state, va, name) {
                 self.external.push(ExternalChange { va, name: name.clone(), kinds });
             }
         }

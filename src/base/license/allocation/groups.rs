@@ -95,7 +95,7 @@ pub(crate) struct Memberships {
     users: OrdMap<String, Vec<GroupId>>,
     hosts: Hosts,
     /// The first labels of the hosts that have a domain.
-    short_hosts: Hosts,
+    pub short_hosts: Hosts,
     subnets: OrdMap<IpNet, Vec<GroupId>>,
     /// How many subnets have each prefix length. Each length costs a request one lookup.
     prefix_lengths: OrdMap<u8, u64>,
@@ -103,7 +103,7 @@ pub(crate) struct Memberships {
 
 /// An index of host names and patterns.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-struct Hosts {
+pub(crate) struct Hosts {
     groups: OrdMap<String, Vec<GroupId>>,
     /// How many patterns have these lengths before and after the wildcard. Each pair costs a request one lookup.
     pattern_lengths: OrdMap<(usize, usize), u64>,
@@ -175,7 +175,7 @@ impl Memberships {
         if short != full {
             self.hosts.find(short, found);
         }
-        if domain.is_none() && state.has_rule_files() {
+        if domain.is_none() {
             self.short_hosts.find(short, found);
             if let Some(domain) = state.index.domains.primary() {
                 self.hosts.find(&format!("{short}.{domain}"), found);
@@ -236,7 +236,7 @@ impl State {
         [MemberKind::User, MemberKind::Host, MemberKind::Subnet].into_iter().filter(is_present).collect()
     }
 
-    /// Whether a request of this instance must be wrapped in [`crate::Command::WithSource`].
+    /// Whether a request of this instance needs [`crate::Sender::address`].
     #[must_use]
     pub fn needs_source(&self, instance: &Instance, address: IpAddr) -> bool {
         self.has_subnets(instance.va)
@@ -251,13 +251,11 @@ impl State {
 
     /// A holder with its folded user and its present groups. `None` if it says nothing.
     pub(crate) fn identified(&self, instance: &Instance, mut holder: Holder) -> Option<Holder> {
-        if self.has_allocation() {
-            holder.folded_user =
-                Some(self.user_key(&holder.user)).filter(|folded| *folded != holder.user).map(Cow::into_owned);
-            holder.groups = self.groups_of(instance, &holder);
-            if !self.has_subnets(instance.va) {
-                holder.address.clear();
-            }
+        holder.folded_user =
+            Some(self.user_key(&holder.user)).filter(|folded| *folded != holder.user).map(Cow::into_owned);
+        holder.groups = self.groups_of(instance, &holder);
+        if !self.has_subnets(instance.va) {
+            holder.address.clear();
         }
         Some(holder).filter(|holder| *holder != Holder::default())
     }

@@ -15,7 +15,7 @@ type Group = (VirtualAccountId, LicenseId, CountedBy, String);
 
 /// How many instances of one [`Group`] have each count and set of targets.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-struct Sharers(OrdMap<(u64, Arc<[RuleTarget]>), u64>);
+pub(crate) struct Sharers(pub OrdMap<(u64, Arc<[RuleTarget]>), u64>);
 
 impl Sharers {
     fn change(&mut self, targets: &[RuleTarget], before: u64, after: u64) {
@@ -48,7 +48,7 @@ impl Sharers {
         self.licenses().into_iter().for_each(|(targets, count)| reservations.adjust(targets, 0, count));
     }
 
-    fn remove_from(&self, reservations: &mut Reservations) {
+    pub fn remove_from(&self, reservations: &mut Reservations) {
         self.licenses().into_iter().for_each(|(targets, count)| reservations.adjust(targets, count, 0));
     }
 }
@@ -140,7 +140,7 @@ impl Holders {
             let old = self.sharers.remove(&group).unwrap_or_default();
             let mut new = old.clone();
             new.change(&targets, before, after);
-            if let Some(reservations) = reservations.take_if(|all| all.reserved.counts_shared_once) {
+            if let Some(reservations) = reservations.take() {
                 old.remove_from(reservations);
                 new.add_to(reservations);
             }
@@ -162,7 +162,7 @@ impl Holders {
     }
 
     pub fn reserve(&mut self, pool: PoolKey, reserved: &Reserved) {
-        if reserved.counts.is_empty() {
+        if reserved.is_empty() {
             self.reservations.remove(&pool);
             return;
         }
@@ -170,7 +170,7 @@ impl Holders {
             return;
         }
         let mut reservations = Reservations::new(reserved.clone());
-        for target in reserved.counts.keys() {
+        for target in reserved.keys() {
             reservations.adjust([target.clone()], 0, self.sum(pool, target));
         }
         // That has counted a product once for each of its reservations.
@@ -179,18 +179,17 @@ impl Holders {
             targets.iter().for_each(|target| reservations.adjust([target.clone()], *count, 0));
             reservations.adjust(targets.iter().cloned(), 0, *count);
         }
-        if reserved.counts_shared_once {
-            for sharers in self.sharers_in(pool) {
-                for ((count, targets), instances) in &sharers.0 {
-                    reservations.adjust(targets.iter().cloned(), count * instances, 0);
-                }
-                sharers.add_to(&mut reservations);
+        // A license that several instances share counts once, as in the pool.
+        for sharers in self.sharers_in(pool) {
+            for ((count, targets), instances) in &sharers.0 {
+                reservations.adjust(targets.iter().cloned(), count * instances, 0);
             }
+            sharers.add_to(&mut reservations);
         }
         self.reservations.insert(pool, reservations);
     }
 
-    fn sharers_in(&self, (va, license): PoolKey) -> impl Iterator<Item = &Sharers> {
+    pub fn sharers_in(&self, (va, license): PoolKey) -> impl Iterator<Item = &Sharers> {
         let groups = self.sharers.range((va, license, CountedBy::Instance, String::new())..);
         groups.take_while(move |(group, _)| (group.0, group.1) == (va, license)).map(|(_, sharers)| sharers)
     }

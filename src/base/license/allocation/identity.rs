@@ -4,7 +4,7 @@ use super::MemberKind;
 use crate::basics::InstanceId;
 use crate::products::Instance;
 use crate::server::Settings;
-use crate::state::State;
+use crate::state::{State, overridable};
 use crate::tokens::TokenBinding;
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -111,20 +111,20 @@ impl State {
         }
     }
 
-    /// Whether a request from this host must be wrapped in [`crate::Command::WithHost`].
+    /// Whether a request from this host needs [`crate::Sender::host`].
     #[must_use]
     pub fn needs_host(&self, instance: InstanceId, host: &str) -> bool {
         let Some(known) = self.instance(instance) else { return false };
         if host.is_empty() {
-            let has_name = known.host().is_some() || known.devices().iter().any(|device| device.host_name.is_some());
-            return self.has_host_opt_out() && has_name;
+            return known.host().is_some() || known.devices().iter().any(|device| device.host_name.is_some());
         }
-        self.has_rule_files() && known.host() != Some(host)
+        known.host() != Some(host)
     }
 
     /// A user name without differences of case and encoding, and without a domain of the site.
     #[must_use]
     pub fn user_key<'a>(&self, name: &'a str) -> Cow<'a, str> {
+        overridable!(self, user_key(name));
         self.index.domains.user_key(name)
     }
 }

@@ -2,8 +2,6 @@
 
 use crate::basics::Millis;
 
-/// Reservations and caps for one license in one virtual account.
-pub const MAX_SEAT_RULES: usize = 500;
 /// The same for all kinds of rules, since data version 6. A change of a rule reads them all.
 pub(crate) const MAX_ALLOCATION_RULES: usize = 2_000;
 /// The groups of a server, and their members together: about 60 MB.

@@ -1,6 +1,6 @@
 //! Finds the rules of a pool: its own, and those for all licenses.
 
-use super::{AllocationRule, MemberKind, Occasion, Reserved, RuleKind, RuleTarget, SeatRules, listed};
+use super::{AllocationRule, MemberKind, Occasion, Reserved, RuleKind, RuleTarget, listed};
 use crate::basics::{LicenseId, PoolKey, VirtualAccountId};
 use crate::products::Instance;
 use crate::state::{Index, State};
@@ -13,34 +13,25 @@ pub(crate) struct PoolRules {
     by_kind: BTreeMap<RuleKind, BTreeMap<RuleTarget, Arc<AllocationRule>>>,
     /// The restrictions that a product bypasses without a part of its identity. Those for single users come first.
     by_need: BTreeMap<(Occasion, MemberKind), Vec<Arc<AllocationRule>>>,
-    pub(crate) seat_rules: SeatRules,
     pub reserved_total: u64,
-    counts_shared_once: bool,
     /// Whether a rule depends on the user, and on the label.
     pub names_users: bool,
     pub names_labels: bool,
 }
 
 impl PoolRules {
-    /// Reads the table of either data version. `None` if the pool has no rules.
+    /// `None` if the pool has no rules.
     pub fn read(state: &State, (va, license): PoolKey) -> Option<Self> {
-        let legacy = state.seat_rules.get(&(va, license)).into_iter().flat_map(|rules| &rules.counts);
-        let legacy = legacy.map(|((rule, name), count)| {
-            let (kind, target) = rule.generalized(name);
-            Arc::new(AllocationRule { va, license, kind, target, name: name.clone(), count: *count })
-        });
         let stored = state.allocation_rules.range((va, license, RuleKind::Reserve, RuleTarget::FIRST)..);
         let stored = stored.map(|(_, rule)| rule.clone()).take_while(|rule| (rule.va, rule.license) == (va, license));
         let mut rules = Self {
             by_kind: BTreeMap::new(),
             by_need: BTreeMap::new(),
-            seat_rules: SeatRules { va, license, counts: BTreeMap::new() },
             reserved_total: 0,
-            counts_shared_once: state.has_freed_seats(),
             names_users: false,
             names_labels: false,
         };
-        legacy.chain(stored).for_each(|rule| rules.add(state, rule));
+        stored.for_each(|rule| rules.add(state, rule));
         rules.by_need.values_mut().for_each(|all| all.sort_by_key(|rule| !matches!(rule.target, RuleTarget::User(_))));
         rules.reserved_total = rules.of(RuleKind::Reserve).map(|rule| rule.count).sum();
         (!rules.by_kind.is_empty()).then_some(rules)
@@ -59,7 +50,6 @@ impl PoolRules {
                 self.by_need.entry((rule.kind.occasion(), need)).or_default().push(rule.clone());
             }
         }
-        self.seat_rules.counts.extend(rule.seat_rule().map(|kind| ((kind, rule.name.clone()), rule.count)));
         self.by_kind.entry(rule.kind).or_default().insert(rule.target.clone(), rule);
     }
 
@@ -80,8 +70,7 @@ impl PoolRules {
     }
 
     pub fn reserved(&self) -> Reserved {
-        let counts = self.of(RuleKind::Reserve).map(|rule| (rule.target.clone(), rule.count)).collect();
-        Reserved { counts: Arc::new(counts), counts_shared_once: self.counts_shared_once }
+        Arc::new(self.of(RuleKind::Reserve).map(|rule| (rule.target.clone(), rule.count)).collect())
     }
 }
 
@@ -241,7 +230,7 @@ impl State {
         let rules = Rules {
             own: self.stored_rules((va, license)),
             general: self.stored_rules((va, LicenseId::ALL)),
-            has_required_names: self.has_required_names(),
+            has_required_names: self.is_upgraded(),
         };
         (rules.own.is_some() || rules.general.is_some()).then_some(rules)
     }

@@ -15,13 +15,13 @@ pub struct InstanceMachine {
 }
 
 impl State {
-    /// Whether a request for `usage` needs [`crate::CommandOptions::machine`]. No other request stores it.
+    /// Whether a request for `usage` needs [`crate::Sender::machine`]. No other request stores it.
     #[must_use]
     pub fn needs_machine(&self, account: AccountId, usage: &[(String, u64)]) -> bool {
         let is_per_device = |tag: &str| {
             self.license_by_tag(account, tag).is_some_and(|license| license.policy.counted_by == CountedBy::Device)
         };
-        self.has_machines() && usage.iter().any(|(tag, count)| *count > 0 && is_per_device(tag))
+        usage.iter().any(|(tag, count)| *count > 0 && is_per_device(tag))
     }
 }
 

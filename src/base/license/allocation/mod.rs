@@ -23,7 +23,7 @@ pub(crate) use groups::Memberships;
 pub use holders::differences;
 pub(crate) use holders::{Holders, adjust};
 pub(crate) use identity::{Domains, fold};
-pub use limits::{MAX_SEAT_RULES, MEMBERS_PER_COMMAND};
+pub use limits::MEMBERS_PER_COMMAND;
 pub(crate) use lookup::PoolRules;
 pub use machines::InstanceMachine;
 pub(crate) use records::Occasion;
@@ -77,20 +77,13 @@ impl State {
         self.rule_revisions.get(&account).map_or(0, |revision| revision.number)
     }
 
-    /// Only its reservations for labels and caps for users.
-    pub fn seat_rules(&self, va: VirtualAccountId) -> impl Iterator<Item = &SeatRules> {
-        self.rules_in(va)
-            .map(|rules| &rules.seat_rules)
-            .filter(|rules| rules.license != LicenseId::ALL && !rules.counts.is_empty())
-    }
-
     /// How many the products of a rule's target have together. A reservation counts a shared license once.
     #[must_use]
     pub fn held_under(&self, rule: &AllocationRule) -> u64 {
         let pool = (rule.va, rule.license);
         match self.index.holders.reservations(pool) {
             Some(reservations)
-                if rule.kind == RuleKind::Reserve && reservations.reserved.counts.contains_key(&rule.target) =>
+                if rule.kind == RuleKind::Reserve && reservations.reserved.contains_key(&rule.target) =>
             {
                 reservations.used_by(&rule.target)
             }
@@ -106,7 +99,7 @@ impl State {
 
     pub(crate) fn folded(&self, target: &RuleTarget) -> RuleTarget {
         match target {
-            RuleTarget::User(name) if self.has_allocation() => RuleTarget::User(self.user_key(name).into()),
+            RuleTarget::User(name) => RuleTarget::User(self.user_key(name).into()),
             other => other.clone(),
         }
     }
@@ -136,7 +129,7 @@ impl State {
 
     /// A deny rule or a cap that a request would escape because it has no user.
     pub(crate) fn rule_needing_user(&self, instance: &Instance, license: LicenseId) -> Option<&AllocationRule> {
-        if !self.has_required_names() {
+        if !self.is_upgraded() {
             return version_11::rule_needing_user(self, instance, license);
         }
         self.rules(instance.va, license)?.requiring(MemberKind::User, Occasion::Request, instance)
@@ -230,7 +223,7 @@ impl State {
 
     fn deciding_cap(&self, instance: &Instance, license: LicenseId, count: u64, cap: u64) -> Option<String> {
         let exceeded = self.exceeded_cap(instance, license, count).map(ToString::to_string);
-        if !self.has_rule_files() || exceeded.is_some() {
+        if exceeded.is_some() {
             return exceeded;
         }
         // Its use as a substitute has filled the cap.

@@ -287,8 +287,7 @@ pub struct Regrouping {
     pub done: Option<InstanceId>,
 }
 
-/// The reservations for labels and the caps for users of one pool. Before data version 6 this is how rules are stored,
-/// at most [`crate::MAX_SEAT_RULES`].
+/// The reservations for labels and the caps for users of one pool. Only data before version 6 has this record.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SeatRules {
     pub va: VirtualAccountId,

@@ -5,22 +5,15 @@
 
 use super::{RuleTarget, Targets, adjust};
 use crate::basics::{LicenseId, VirtualAccountId};
-use crate::frozen::version_7;
 use crate::products::Instance;
-use crate::state::State;
+use crate::state::{State, overridable};
 use crate::terms::License;
 use imbl::OrdMap;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// What the rules of a pool reserve.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Reserved {
-    pub counts: Arc<BTreeMap<RuleTarget, u64>>,
-    /// Whether a license that several instances share counts once, as in the pool. Before data version 10, each
-    /// instance counts.
-    pub counts_shared_once: bool,
-}
+pub(crate) type Reserved = Arc<BTreeMap<RuleTarget, u64>>;
 
 /// The reservations of a pool, and their use.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -46,7 +39,7 @@ pub(crate) struct Unused {
 impl Reservations {
     pub fn new(reserved: Reserved) -> Self {
         Self {
-            total: reserved.counts.values().sum(),
+            total: reserved.values().sum(),
             reserved,
             single: OrdMap::new(),
             filled: 0,
@@ -60,7 +53,7 @@ impl Reservations {
         match &self.matched(targets)[..] {
             [] => {}
             [target] => {
-                let reserved = self.reserved.counts[target];
+                let reserved = self.reserved[target];
                 let used = adjust(&mut self.single, target.clone(), before, after);
                 self.filled = self.filled + used.min(reserved) - (used + before - after).min(reserved);
             }
@@ -88,7 +81,7 @@ impl Reservations {
     }
 
     fn matched(&self, targets: impl IntoIterator<Item = RuleTarget>) -> Targets {
-        targets.into_iter().filter(|target| self.reserved.counts.contains_key(target)).collect()
+        targets.into_iter().filter(|target| self.reserved.contains_key(target)).collect()
     }
 }
 
@@ -156,7 +149,7 @@ impl<'a> Matching<'a> {
 
     fn slot(&mut self, target: &'a RuleTarget) -> &mut Slot<'a> {
         let Reservations { reserved, single, .. } = self.reservations;
-        let room = || reserved.counts[target].saturating_sub(single.get(target).copied().unwrap_or(0));
+        let room = || reserved[target].saturating_sub(single.get(target).copied().unwrap_or(0));
         self.slots.entry(target).or_insert_with(|| Slot { room: room(), placed: Vec::new() })
     }
 }
@@ -165,9 +158,7 @@ impl State {
     /// How many of the `free` licenses the reservations leave for an instance. If more are reserved than there are,
     /// their targets take them as they come.
     pub(crate) fn unreserved(&self, instance: &Instance, license: &License, free: u64) -> u64 {
-        if !self.has_rule_files() {
-            return version_7::unreserved(self, instance, license, free);
-        }
+        overridable!(self, unreserved(self, instance, license, free));
         // The reservations of a substitute must not take away the instance's own.
         let (left, own) = self.beside_reservations(instance, license, free);
         left.max(own)
@@ -206,6 +197,7 @@ impl State {
 
     /// The reservations of a pool with an instance as it is during its request, not as it is stored.
     pub(crate) fn reservations_with(&self, instance: &Instance, license: LicenseId) -> Option<Reservations> {
+        overridable!(self, reservations_with(self, instance, license));
         let mut reservations = self.index.holders.reservations((instance.va, license))?.clone();
         let has_changed = |stored: &&Instance| stored.holder != instance.holder || stored.usage != instance.usage;
         let Some(stored) = self.instance(instance.id).filter(has_changed) else { return Some(reservations) };

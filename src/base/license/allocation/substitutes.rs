@@ -7,7 +7,7 @@ use super::RuleTarget;
 use crate::basics::{Cause, Denial, LicenseId, VirtualAccountId};
 use crate::pools::{Loan, highest};
 use crate::products::Instance;
-use crate::state::State;
+use crate::state::{State, overridable};
 use std::collections::BTreeMap;
 
 /// A request for a license that substitution connects with others.
@@ -63,7 +63,8 @@ impl Substitution<'_> {
 impl State {
     /// Whether a [`Substitution`] can deny a request for a license.
     pub(crate) fn has_substitute_rules(&self, va: VirtualAccountId, license: LicenseId) -> bool {
-        self.connected(license).iter().any(|id| self.rules(va, *id).is_some()) && self.has_rule_files()
+        overridable!(self, has_substitute_rules());
+        self.connected(license).iter().any(|id| self.rules(va, *id).is_some())
     }
 
     /// A license, and the substitutes that cover it once an instance has `count`.

@@ -35,7 +35,7 @@ impl State {
         let license = if rule.license == LicenseId::ALL { bypass.license } else { rule.license };
         let is_required = rule.kind.requires_names() && bypass.missing != MemberKind::Subnet;
         let is_closed =
-            (is_required && self.has_required_names()) || self.rules(rule.va, license)?.has(RuleKind::DenyUnidentified);
+            (is_required && self.is_upgraded()) || self.rules(rule.va, license)?.has(RuleKind::DenyUnidentified);
         (!is_closed && now < bypass.at.plus(BYPASS_MEMORY)).then_some(bypass)
     }
 

@@ -7,7 +7,6 @@ use super::{
 use crate::alerts::{AlertKey, AlertKind};
 use crate::basics::{AccountId, MAX_TEXT, Refusal, VendorId, inputs, invalid};
 use crate::command::{CaLink, Command};
-use crate::frozen::sentences;
 use crate::history::Severity;
 use crate::messages::{AlertValues, EventValues, NewAlert, Text};
 use crate::secrets::Sealed;
@@ -82,7 +81,7 @@ impl Apply<'_> {
         });
     }
 
-    /// See [`crate::CommandOptions::ca_link`].
+    /// Rotates the keys, and adds the new cluster CA to [`crate::State::ca_lineage`].
     pub fn rotate_with_link(&mut self, CaLink { former, link }: &CaLink, rotation: &Command) -> Done {
         inputs::blob("certificate of the former cluster CA", former)?;
         inputs::blob("certificate of the cluster CA", link)?;
@@ -105,15 +104,7 @@ impl Apply<'_> {
 
     pub fn change_server_certificate(&mut self, change: impl FnOnce(&mut ServerCertificate)) {
         change(Arc::make_mut(self.state.server_certificate.edit(self.changes)));
-        let certificate = self.state.server_certificate.get().clone();
-        match (certificate.pending(), &certificate.wanted) {
-            (Some(old), Some(wanted)) if !self.state.has_cluster_trust() => {
-                let alert = sentences::pending_name_alert(self.state, SOURCE, old, &wanted.names.common_name);
-                self.store_alert(alert, None);
-            }
-            _ => self.drop_alert(&about_server(AlertKind::CommonNamePending)),
-        }
-        if !certificate.expiring(self.state.meta.expiry) {
+        if !self.state.server_certificate.expiring(self.state.meta.expiry) {
             self.drop_alert(&about_server(AlertKind::CertificateExpiring));
         }
         self.mark_expiring();

@@ -30,14 +30,14 @@ impl State {
     #[must_use]
     pub fn uses_central_certificate(&self) -> bool {
         let certificate = &self.server_certificate;
-        !self.has_cluster_trust() || certificate.current.is_some() || certificate.wanted.is_some()
+        certificate.current.is_some() || certificate.wanted.is_some()
     }
 
     /// Central's issuer, if a new connection string must name it beside the cluster CA.
     #[must_use]
     pub fn issuer_for_new_products(&self) -> Option<&[u8]> {
         let current = self.server_certificate.current.as_ref()?;
-        if self.has_cluster_trust() && current.delegation().is_some() {
+        if current.delegation().is_some() {
             return None;
         }
         self.server_certificate.issuer()
@@ -49,11 +49,7 @@ impl State {
     pub fn names_lost(&self, common_name: &str) -> Vec<String> {
         let Some(now) = self.server_names() else { return Vec::new() };
         let kept = self.server_names_with(common_name).unwrap_or(now.clone());
-        let in_force = match &self.server_certificate.current {
-            Some(current) if !self.has_cluster_trust() => current.names.clone(),
-            _ => now,
-        };
-        in_force.hosts.into_iter().filter(|host| !kept.hosts.contains(host)).collect()
+        now.hosts.into_iter().filter(|host| !kept.hosts.contains(host)).collect()
     }
 
     /// The current names of this server: its common name, its shared hosts, and the data nodes. `None` if nothing

@@ -117,13 +117,6 @@ impl ServerCertificate {
         self.current.is_some() && self.vendor == VendorId::REMOVED
     }
 
-    /// The current common name, if it must be replaced by the wanted one. `None` if nothing is pending.
-    #[must_use]
-    pub fn pending(&self) -> Option<&str> {
-        let (wanted, current) = (self.wanted.as_ref()?, self.current.as_ref()?);
-        (wanted.names.common_name != current.names.common_name).then_some(&current.names.common_name)
-    }
-
     /// Whether a new certificate must be requested at `now`, for a server with these names.
     #[must_use]
     pub fn lacks(&self, names: &ServerNames, now: Millis) -> bool {

@@ -1,19 +1,15 @@
 //! All commands. They are stored in the log, so their order and their fields are a format that only grows at its end.
-//! [`CommandOptions`] stores options beside a command. The other commands that wrap a command are for data versions 1
-//! to 10 (`frozen/wrappers.rs`).
 
-mod options;
 mod version;
-
-pub use options::{CaLink, CommandOptions};
 
 use crate::access::{Preferences, Role, User, UserChange};
 use crate::accounts::{AccountCertificates, AccountKeys, AccountRequest};
-use crate::alerts::{Alert, AlertKey, DeliveryAttempt, Receiver, Sent};
+use crate::alerts::{Alert, AlertKey, ChannelProgress, DeliveryAttempt, Receiver, Sent};
 use crate::allocation::{MemberKind, RuleChanges, RuleKind, RuleTarget, SeatRule};
 use crate::basics::{AccountId, Digest32, GroupId, InstanceId, LicenseId, Millis, TokenId, VendorId, VirtualAccountId};
 use crate::certificates::{BrowserCertificate, ClusterCa, ServerKey, ServerNames, SignedCertificate};
 use crate::demand::DayNeed;
+use crate::frozen::options::CommandOptions;
 use crate::history::{Access, NewEvent};
 use crate::metering::Report;
 use crate::privacy::PastKey;
@@ -74,13 +70,15 @@ impl RequestId {
 }
 
 /// A change. `apply` checks the ids, names, counts and lengths, so that every replica refuses a wrong command in the
-/// same way.
+/// same way. The hidden commands are only in the logs of older releases.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Command {
     /// The first command on a new server: its identity and the first administrator.
     Initialize {
         server_uid: String,
         administrator: User,
+        /// The version with which the state begins: [`crate::DATA_VERSION`].
+        data_version: u64,
     },
     SetSettings {
         settings: Settings,
@@ -146,6 +144,8 @@ pub enum Command {
         response: Digest32,
         /// See [`Command::CompleteSync`].
         signed: Option<SignedCertificate>,
+        proofs: Proofs,
+        term_ends: TermEnds,
     },
     DeactivateAccount {
         account: AccountId,
@@ -189,6 +189,13 @@ pub enum Command {
         export_controlled: bool,
         /// See [`crate::Token::replaces`]. Such a token can be used only once.
         replaces: Option<String>,
+        /// See [`crate::Token::ephemeral`].
+        is_for_jobs: bool,
+        never_expires: bool,
+        /// The fixed user of its products. Can be empty.
+        user: String,
+        /// The fixed group of its products.
+        group: Option<GroupId>,
     },
     RevokeToken {
         token: TokenId,
@@ -210,6 +217,10 @@ pub enum Command {
         /// The certificates for the new keys of the account, if the request contained some.
         certified: Option<AccountCertificates>,
         receipts: Receipts,
+        proofs: Proofs,
+        term_ends: TermEnds,
+        /// Central has lost the synchronizations after this sequence number.
+        lost_after: Option<u64>,
     },
     /// An attempt failed. The request stays outstanding and is sent again.
     FailSync {
@@ -230,6 +241,8 @@ pub enum Command {
         devices: Vec<Device>,
         /// Another key that the product has proved to have. Its device is registered with this key.
         former_key: Option<Digest32>,
+        /// It is carried out if the registration creates an instance. The outcome is that of the last one that succeeds.
+        first_request: Option<Box<FirstRequest>>,
     },
     /// A numbered request of a registered product. See [`crate::LastRequest`].
     Numbered {
@@ -297,6 +310,8 @@ pub enum Command {
         software_version: String,
         certificate: IdCertificate,
         devices: Vec<Device>,
+        /// The binding in the product's ID certificate.
+        binding: Option<TokenBinding>,
     },
     /// Central must sign a certificate for the product ports.
     WantServerCertificate {
@@ -347,6 +362,8 @@ pub enum Command {
         server_key: Option<ServerKey>,
         /// The new key of each data node, by node id. See [`Member::key_hash`].
         node_keys: BTreeMap<u64, Digest32>,
+        /// What [`crate::State::ca_lineage`] gains.
+        ca_link: Option<CaLink>,
     },
     /// Stores secrets that were encrypted again with the current key.
     Reseal {
@@ -471,6 +488,8 @@ pub enum Command {
     NoteDelivery {
         delivery: DeliveryAttempt,
         sent: Sent,
+        /// The channel's progress after a success.
+        progress: Option<Box<ChannelProgress>>,
     },
     /// Creates or updates a user whom the directory has confirmed.
     AdmitUser {
@@ -481,7 +500,7 @@ pub enum Command {
         term: u64,
         gap_ms: u64,
     },
-    /// Carries out [`Self::ActivateAccount`] or [`Self::CompleteSync`], and keeps the proofs of its licenses.
+    #[doc(hidden)]
     WithProofs {
         proofs: Proofs,
         command: Box<Command>,
@@ -494,7 +513,7 @@ pub enum Command {
         quantity: u64,
         start: Millis,
     },
-    /// Carries out [`Self::CreateToken`] for a token that is [`crate::Token::ephemeral`].
+    #[doc(hidden)]
     ForJobs {
         command: Box<Command>,
     },
@@ -539,13 +558,13 @@ pub enum Command {
         license: LicenseId,
         limit: OverUse,
     },
-    /// Carries out [`Self::CreateToken`] or [`Self::ForJobs`] for a token with a fixed user or group.
+    #[doc(hidden)]
     WithHolder {
         user: String,
         group: Option<GroupId>,
         command: Box<Command>,
     },
-    /// Carries out [`Self::Numbered`] for a request from this IP address.
+    #[doc(hidden)]
     WithSource {
         address: String,
         command: Box<Command>,
@@ -568,7 +587,7 @@ pub enum Command {
         account: AccountId,
         days: u64,
     },
-    /// Carries out [`Self::Numbered`] for a product that stops after the term and its grace period under every policy.
+    #[doc(hidden)]
     Enforcing {
         command: Box<Command>,
     },
@@ -581,6 +600,8 @@ pub enum Command {
         url: String,
         /// Accounts of the first vendor that this root has certified, before the setting `vendor-root` was replaced.
         adopted: Vec<AccountId>,
+        /// Instead of a root: see [`crate::Vendor::awaited_root`].
+        root_hash: Option<Digest32>,
     },
     /// The vendor must have no account.
     RemoveVendor {
@@ -591,7 +612,7 @@ pub enum Command {
         vendor: VendorId,
         request: AccountRequest,
     },
-    /// Carries out a command that creates a token, for a token that never expires.
+    #[doc(hidden)]
     WithoutExpiry {
         command: Box<Command>,
     },
@@ -606,12 +627,15 @@ pub enum Command {
     NoteRejection {
         token: TokenId,
         requester: String,
+        host: String,
+        /// The IP address of the product. Empty for a file.
+        address: String,
     },
     /// Changes groups, rules and overage limits of an account: all of them, or none.
     ApplyRules {
         changes: Box<RuleChanges>,
     },
-    /// Carries out [`Self::Numbered`] for a product that now runs on this host. An empty one withdraws its host names.
+    #[doc(hidden)]
     WithHost {
         host: String,
         command: Box<Command>,
@@ -625,17 +649,17 @@ pub enum Command {
     NoteAdvice {
         advice: Vec<(LicenseId, VendorAdvice)>,
     },
-    /// Carries out a response of central, with or without [`Self::WithProofs`], and keeps how its terms end.
+    #[doc(hidden)]
     WithTermEnds {
         ends: TermEnds,
         command: Box<Command>,
     },
-    /// Carries out [`Self::Readmit`] for a product whose ID certificate has this binding.
+    #[doc(hidden)]
     WithBinding {
         binding: TokenBinding,
         command: Box<Command>,
     },
-    /// Carries out the response of a central that has lost the synchronizations after this sequence number.
+    #[doc(hidden)]
     WithLostSyncs {
         after: u64,
         command: Box<Command>,
@@ -656,6 +680,8 @@ pub enum Command {
         records: Vec<PastKey>,
         /// An earlier command has begun this erasure, and has left its event and audit entry.
         is_continued: bool,
+        /// See [`crate::UserTraces::hosts`].
+        hosts: Vec<String>,
     },
     /// Creates a group, or replaces its members of the kinds in `members`. These kinds become
     /// [`crate::AllocationGroup::external`].
@@ -664,17 +690,14 @@ pub enum Command {
         name: String,
         members: Vec<(MemberKind, String)>,
     },
-    /// Carries out [`Self::Register`]. If that creates an instance, it also carries out `request` for it: a
-    /// [`Self::Numbered`] of any instance, with its wrappers. The outcome is that of the last one that succeeds.
+    #[doc(hidden)]
     WithFirstRequest {
         registration: Box<Command>,
         request: Box<Command>,
     },
-    /// Carries out [`Self::BeginResealing`], and adds the new cluster CA to [`crate::State::ca_lineage`].
+    #[doc(hidden)]
     WithCaLink {
-        /// The certificate of the replaced CA, as DER.
         former: Vec<u8>,
-        /// The key of the new CA, certified by the replaced one.
         link: Vec<u8>,
         command: Box<Command>,
     },
@@ -695,7 +718,7 @@ pub enum Command {
         external_id: String,
         document: String,
     },
-    /// Carries out a command that wraps no other one. See [`crate::State::command_with`].
+    #[doc(hidden)]
     WithOptions {
         options: Box<CommandOptions>,
         command: Box<Command>,
@@ -727,7 +750,54 @@ pub enum Command {
     },
 }
 
+/// The pattern of the commands that only the logs of older releases have. They are converted when they are read.
+macro_rules! former_commands {
+    () => {
+        Command::WithProofs { .. }
+            | Command::ForJobs { .. }
+            | Command::WithHolder { .. }
+            | Command::WithSource { .. }
+            | Command::Enforcing { .. }
+            | Command::WithoutExpiry { .. }
+            | Command::WithHost { .. }
+            | Command::WithTermEnds { .. }
+            | Command::WithBinding { .. }
+            | Command::WithLostSyncs { .. }
+            | Command::WithFirstRequest { .. }
+            | Command::WithCaLink { .. }
+            | Command::WithOptions { .. }
+    };
+}
+pub(crate) use former_commands;
+
+/// The [`Command::Numbered`] that a registration carries, for an instance without an id yet.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FirstRequest {
+    pub number: u64,
+    #[serde(with = "serde_bytes")]
+    pub digest: Digest32,
+    pub action: InstanceAction,
+    pub sender: Sender,
+}
+
+/// What leads from a replaced cluster CA to the new one.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CaLink {
+    /// The certificate of the replaced CA, as DER.
+    pub former: Vec<u8>,
+    /// The key of the new CA, certified by the replaced one.
+    pub link: Vec<u8>,
+}
+
 impl Command {
+    /// The command inside its conditions.
+    pub(crate) fn unconditional(&self) -> &Self {
+        match self {
+            Self::IfUnchanged { command, .. } => command.unconditional(),
+            command => command,
+        }
+    }
+
     /// The transfer of the terms in force, or of those with a start. See [`crate::State::split_terms`].
     #[must_use]
     pub const fn transfer(

@@ -286,7 +286,7 @@ impl State {
             shared_cap: (0, 0),
             idle_reserved: 0,
         };
-        if !self.has_denial_records() || matches!(kind, DemandKind::Released | DemandKind::Waited) {
+        if matches!(kind, DemandKind::Released | DemandKind::Waited) {
             return entry;
         }
         let short = |hash: u64| (hash as u32).max(1);

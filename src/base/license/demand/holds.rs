@@ -119,7 +119,7 @@ impl State {
             waited: note.map_or(0, |note| note.waited),
             is_borrowed,
             ending: None,
-            name: if self.has_hold_names() { holder.name().into() } else { SmolStr::default() },
+            name: holder.name().into(),
         }
     }
 }

@@ -25,7 +25,7 @@ impl State {
         let pools: BTreeSet<_> = self.logged_pools().chain(self.index.rules.keys().copied()).collect();
         pools.into_iter().filter_map(|pool @ (va, license)| {
             self.virtual_account(va)?;
-            if !self.has_seat_history() || self.license(license)?.policy.lease_seconds == 0 {
+            if self.license(license)?.policy.lease_seconds == 0 {
                 return None;
             }
             let newest = |id| self.pool_blocks(va, id).next_back().map(|block| (block.number, block.entries.len()));
@@ -58,7 +58,7 @@ impl State {
             let stored = summary.and_then(|summary| summary.need);
             let known = stored.unwrap_or(Need { seats: peak, of_substitutes: lenders_peak, ..Need::default() });
             let is_final = day + OPEN_DAYS < today;
-            let mut need = Need { seats, of_substitutes, is_final, is_proven: self.has_proven_needs() };
+            let mut need = Need { seats, of_substitutes, is_final, is_proven: true };
             // Only the stored need remembers what the log has lost, and the reservations of a day without requests.
             let is_cut = self.holds_missing_until(va, license) >= Some(Millis(day * Millis::DAY));
             let is_quiet = summary.is_some_and(|summary| summary.requests() == 0) && stored.is_some();

@@ -97,7 +97,7 @@ impl State {
     fn add_full_times(&self, pressure: &mut Pressure, va: VirtualAccountId, license: LicenseId, usage: &[UsageTotal]) {
         let idle_reserved = self.reserved_unused(va, license);
         let first_use = self.first_use(va, license).unwrap_or(u64::MAX);
-        for total in usage.iter().filter(|total| total.day >= first_use && self.has_full_times()) {
+        for total in usage.iter().filter(|total| total.day >= first_use) {
             let (full, last_change) = match self.pool_days.row(&(va, license, total.day)) {
                 Some(summary) if !summary.peaks.is_empty() => {
                     // The day is from before data version 11.

@@ -5,45 +5,17 @@ use crate::accounts::{AccountRequest, VirtualAccount};
 use crate::alerts::Receiver;
 use crate::allocation::{MemberKind, RuleKind, RuleTarget, RuleValue, SeatRule};
 use crate::basics::{AccountId, InstanceId, VirtualAccountId};
-use crate::command::{Command, CommandOptions};
-use crate::frozen::version_1;
+use crate::command::{Command, former_commands};
 use crate::history::{AuditLine, BACKUP_SAVED, CLUSTER_OPERATION, DRILL_PASSED, changed_value};
 use crate::products::Instance;
 use crate::state::State;
 
-/// The events that the audit log also has, each from a data version on.
-const AUDITED_EVENTS: [(&str, u64); 3] = [(BACKUP_SAVED, 2), (DRILL_PASSED, 2), (CLUSTER_OPERATION, 3)];
+/// The events that the audit log also has.
+const AUDITED_EVENTS: [&str; 3] = [BACKUP_SAVED, DRILL_PASSED, CLUSTER_OPERATION];
 
 impl State {
     /// The audit line of a command that will be carried out now. `None` if it is not an administrative change.
-    pub(crate) fn audit_line_with(
-        &self,
-        actor: &str,
-        command: &Command,
-        options: &CommandOptions,
-    ) -> Option<AuditLine> {
-        let (action, mut detail) = self.audit_line(actor, command)?;
-        if matches!(command, Command::CreateToken { .. }) {
-            let group = options.group.and_then(|id| self.allocation_group(id));
-            let notes = [
-                options.is_for_jobs.then(|| "for jobs".to_owned()),
-                (!options.user.is_empty()).then(|| format!("user {}", options.user)),
-                group.map(|group| format!("group {}", group.name)),
-                options.never_expires.then(|| "no expiry".to_owned()),
-            ];
-            for note in notes.into_iter().flatten() {
-                detail = format!("{} ({note})", detail.trim_end());
-            }
-        }
-        Some((action, detail))
-    }
-
-    fn audit_line(&self, actor: &str, command: &Command) -> Option<AuditLine> {
-        if !self.has_policies()
-            && let Some(line) = version_1::audit_line(self, command)
-        {
-            return Some(line);
-        }
+    pub(crate) fn audit_line(&self, actor: &str, command: &Command) -> Option<AuditLine> {
         let account = |id| self.audited_account(id);
         let va = |id| self.audited_va(id);
         let instance = |id| self.audited_instance(id);
@@ -70,8 +42,7 @@ impl State {
             ),
             Command::CreateUser { user } => ("user-create", format!("{}, {}", user.name, role_of(user))),
             Command::NoteEvent { event } => {
-                let is_audited = |&(kind, since): &(&str, u64)| kind == event.kind && self.data_version() >= since;
-                (AUDITED_EVENTS.into_iter().find(is_audited)?.0, event.message.clone())
+                (AUDITED_EVENTS.into_iter().find(|kind| *kind == event.kind)?, event.message.clone())
             }
             Command::AdmitUser { user } => match self.user(&user.name) {
                 Some(known) if known.has_role_of(user) => return None,
@@ -159,7 +130,17 @@ impl State {
                 let tag = self.license(*license).map_or_else(|| format!("#{license}"), |l| l.tag.clone());
                 ("license-transfer", format!("{quantity} of {tag} from {} to {}", va(*from), va(*to)))
             }
-            Command::CreateToken { va: id, description, .. } => ("token-create", format!("{} {description}", va(*id))),
+            Command::CreateToken { va: id, description, is_for_jobs, never_expires, user, group, .. } => {
+                let group = group.and_then(|id| self.allocation_group(id));
+                let notes = [
+                    is_for_jobs.then(|| "for jobs".to_owned()),
+                    (!user.is_empty()).then(|| format!("user {user}")),
+                    group.map(|group| format!("group {}", group.name)),
+                    never_expires.then(|| "no expiry".to_owned()),
+                ];
+                let add = |detail: String, note| format!("{} ({note})", detail.trim_end());
+                ("token-create", notes.into_iter().flatten().fold(format!("{} {description}", va(*id)), add))
+            }
             Command::ExtendToken { token, days, max_uses } => {
                 let limit = |value: &Option<u64>| match value {
                     None => "unchanged".to_owned(),
@@ -314,21 +295,7 @@ impl State {
             | Command::SetPreferences { .. }
             | Command::UseTotp { .. }
             | Command::EndSession { .. } => return None,
-            // `Command::parts` has removed them.
-            Command::WithOptions { .. }
-            | Command::IfUnchanged { .. }
-            | Command::WithProofs { .. }
-            | Command::ForJobs { .. }
-            | Command::WithHolder { .. }
-            | Command::WithSource { .. }
-            | Command::Enforcing { .. }
-            | Command::WithoutExpiry { .. }
-            | Command::WithHost { .. }
-            | Command::WithTermEnds { .. }
-            | Command::WithBinding { .. }
-            | Command::WithLostSyncs { .. }
-            | Command::WithFirstRequest { .. }
-            | Command::WithCaLink { .. } => return None,
+            Command::IfUnchanged { .. } | former_commands!() => return None,
         })
     }
 

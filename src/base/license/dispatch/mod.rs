@@ -3,14 +3,14 @@
 //! because nothing else may change the state.
 
 mod audit;
-mod options;
+mod products;
 
 use crate::basics::{FORGET_PER_APPLY, MARKS_PER_APPLY, Millis, Reason, Refusal, VendorId, refuse};
-use crate::command::{Command, CommandOptions, Request, RequestId, RequestRecord, Stamp};
-use crate::frozen::sentences;
-use crate::history::check_access;
+use crate::command::{Command, Request, RequestId, RequestRecord, Stamp, former_commands};
+use crate::frozen::options;
+use crate::history::{AuditLine, check_access};
 use crate::server::CLOCK_JUMP;
-use crate::state::{Apply, Changes, Done, Outcome, RecordKey, State, TIME, UPKEEP};
+use crate::state::{Apply, Changes, Done, Outcome, RecordKey, State, TIME, UPKEEP, overridable};
 
 impl State {
     /// Carries out `request` at `stamp`, and adds the changed records to `changes`. It is deterministic: equal states
@@ -24,8 +24,9 @@ impl State {
         let mut apply = Apply { before, ..Apply::new(self, changes, TIME, now) };
         apply.take_time(stamp);
         apply.actor = &request.actor;
-        let (command, options) = request.command.parts();
-        let outcome = apply.once(request.id, command, &options);
+        let command = options::with_fields(&request.command);
+        let outcome = apply.once(request.id, &command);
+        let command = command.unconditional();
         let changes_nothing = matches!(
             command,
             Command::NoteAccess { .. }
@@ -53,8 +54,9 @@ impl State {
                 | Command::DeleteGroup { .. }
                 | Command::ApplyRules { .. }
                 | Command::UseDataVersion { .. }
+                | Command::SetSettings { .. }
                 | Command::PassTime
-        ) || (matches!(command, Command::SetSettings { .. }) && apply.state.has_rule_files());
+        );
         let at_most = if is_bulk { BULK_PER_APPLY } else { MARKS_PER_APPLY };
         apply.regroup_instances(at_most);
         apply.expire_demands(at_most);
@@ -69,7 +71,7 @@ impl State {
     /// The state time for a command with this stamp.
     #[must_use]
     pub fn time_of(&self, stamp: Stamp) -> Millis {
-        let skips_time = self.has_confirmed_time() && stamp.at > self.meta.now.plus(CLOCK_JUMP);
+        let skips_time = self.is_upgraded() && stamp.at > self.meta.now.plus(CLOCK_JUMP);
         let time = if !skips_time {
             stamp.at
         } else if stamp.at > stamp.wall.plus(CLOCK_JUMP) {
@@ -111,24 +113,22 @@ impl State {
 
 impl<'a> Apply<'a> {
     /// Carries out the request if it was not carried out before.
-    fn once(&mut self, id: Option<RequestId>, command: &Command, options: &CommandOptions) -> Outcome {
-        let Some(id) = id else { return self.audited(command, options) };
+    fn once(&mut self, id: Option<RequestId>, command: &Command) -> Outcome {
+        let Some(id) = id else { return self.audited(command) };
         if let Some(known) = self.state.answered(&id) {
             return known;
         }
-        let outcome = self.audited(command, options);
+        let outcome = self.audited(command);
         self.remember(id, &outcome);
         outcome
     }
 
     /// Carries out the command. Successful changes by administrators are recorded in the audit log.
-    fn audited(&mut self, command: &Command, options: &CommandOptions) -> Outcome {
+    fn audited(&mut self, command: &Command) -> Outcome {
         // Before the command, because it may change the names.
-        let line = self.state.audit_line_with(self.actor, command, options);
-        let rule_events = self.state.rule_events(command);
-        let has_values = self.state.has_values();
-        let refused = |refusal| Outcome::Refused(if has_values { refusal } else { sentences::refusal(refusal) });
-        let outcome = self.carry_out(command, options).unwrap_or_else(refused);
+        let line = self.audit_line(command.unconditional());
+        let rule_events = self.state.rule_events(command.unconditional());
+        let outcome = self.if_unchanged(command).unwrap_or_else(Outcome::Refused);
         self.settle_pools();
         if !matches!(outcome, Outcome::Refused(_)) {
             self.add_rule_events(rule_events);
@@ -137,7 +137,23 @@ impl<'a> Apply<'a> {
         outcome
     }
 
-    fn carry_out(&mut self, command: &Command, options: &CommandOptions) -> Done {
+    fn audit_line(&self, command: &Command) -> Option<AuditLine> {
+        overridable!(self.state, audit_line(self.state, self.actor, command));
+        self.state.audit_line(self.actor, command)
+    }
+
+    fn if_unchanged(&mut self, mut command: &Command) -> Done {
+        while let Command::IfUnchanged { record, command: inner } = command {
+            if self.state.record(&record.key()).as_ref() != Some(record) {
+                return Err(Refusal::changed());
+            }
+            command = inner;
+        }
+        overridable!(self.state, carry_out(self, command));
+        self.carry_out(command)
+    }
+
+    pub fn carry_out(&mut self, command: &Command) -> Done {
         let always = matches!(
             command,
             Command::Initialize { .. } | Command::Resume { .. } | Command::DigestMark { .. } | Command::PassTime
@@ -145,9 +161,10 @@ impl<'a> Apply<'a> {
         if !always && !self.state.is_initialized() {
             return Err(refuse(Reason::NotInitialized, "This server is not initialised; run `licraft init` first."));
         }
-        self.check_options(command, options)?;
         match command {
-            Command::Initialize { server_uid, administrator } => self.initialize(server_uid, administrator),
+            Command::Initialize { server_uid, administrator, data_version } => {
+                self.initialize(server_uid, administrator, *data_version)
+            }
             Command::SetSettings { settings } => self.set_settings(settings),
             Command::Resume { node_id, term, cause, planned, gap_ms } => {
                 self.resume(*node_id, *term, cause, *planned, *gap_ms)
@@ -159,7 +176,7 @@ impl<'a> Apply<'a> {
             Command::RaiseIncarnation => self.raise_incarnation(),
             Command::PutMember { member } => self.put_member(member),
             Command::RetireMember { node_id } => self.retire_member(*node_id),
-            Command::RaiseAlert { alert } => self.raise_alert(alert, options.alert.as_deref()),
+            Command::RaiseAlert { alert } => self.raise_alert(alert),
             Command::ClearAlert { key } => self.clear_alert(key),
             Command::AcknowledgeAlert { key } => self.acknowledge_alert(key),
             Command::NoteGap { term, gap_ms } => self.note_gap(*term, *gap_ms),
@@ -170,13 +187,13 @@ impl<'a> Apply<'a> {
             Command::NoteAddresses { notes } => self.note_addresses(notes),
             Command::DismissStranded { instances } => self.dismiss_stranded(instances),
             Command::Advertise { node_id, address } => self.advertise(*node_id, address.as_deref()),
-            Command::NoteEvent { event } => self.note_event(event, options.event.as_deref()),
+            Command::NoteEvent { event } => self.note_event(event),
             Command::NoteAccess { access } => check_access(access).map(|()| Outcome::Done),
             Command::CreateUser { user } => self.create_user(user),
             Command::RequestAccount(request) => self.request_account(VendorId::FIRST, request),
             Command::RequestVendorAccount { vendor, request } => self.request_account(*vendor, request),
-            Command::SetVendor { vendor, name, root, url, adopted } => {
-                self.set_vendor(*vendor, name, root, url, adopted, options.root_hash)
+            Command::SetVendor { vendor, name, root, url, adopted, root_hash } => {
+                self.set_vendor(*vendor, name, root, url, adopted, *root_hash)
             }
             Command::RemoveVendor { vendor } => self.remove_vendor(*vendor),
             Command::CorrectAccount { account, smart_account, virtual_account, code } => {
@@ -191,8 +208,9 @@ impl<'a> Apply<'a> {
             Command::FailRegistration { account, reason } => self.fail_registration(*account, reason),
             Command::ApproveAccount { account, keys } => self.approve_account(*account, keys),
             Command::RejectAccount { account, reason } => self.reject_account(*account, reason),
-            Command::ActivateAccount { account, .. } | Command::CompleteSync { account, .. } => {
-                self.take_response(*account, command, options)
+            Command::ActivateAccount { account, proofs, term_ends, .. }
+            | Command::CompleteSync { account, proofs, term_ends, .. } => {
+                self.take_response(*account, command, proofs, term_ends)
             }
             Command::SetContact { account, contact } => self.set_contact(*account, contact),
             Command::DeactivateAccount { account, reason } => self.deactivate_account(*account, reason),
@@ -209,9 +227,11 @@ impl<'a> Apply<'a> {
             Command::TransferTerms { license, from, to, quantity, start } => {
                 self.transfer_license(*license, *from, *to, *quantity, Some(*start))
             }
-            Command::CreateToken { .. } => self.create_token(command, options),
+            Command::CreateToken { .. } => self.create_token(command),
             Command::ExtendToken { token, days, max_uses } => self.extend_token(*token, *days, *max_uses),
-            Command::NoteRejection { token, requester } => self.note_rejection(*token, requester, options),
+            Command::NoteRejection { token, requester, host, address } => {
+                self.note_rejection(*token, requester, host, address)
+            }
             Command::RevokeToken { token } => self.revoke_token(*token),
             Command::BeginSync { account } => self.begin_sync(*account),
             Command::WantServerCertificate { names, csr, key } => self.want_server_certificate(names, csr, key),
@@ -220,7 +240,7 @@ impl<'a> Apply<'a> {
             Command::SetBrowserCertificate { certificate } => self.set_browser_certificate(certificate.as_ref()),
             Command::RenewAccountKeys { account, keys } => self.renew_account_keys(*account, keys),
             Command::WantNewKeys => self.want_new_keys(),
-            Command::BeginResealing { .. } => match &options.ca_link {
+            Command::BeginResealing { ca_link, .. } => match ca_link {
                 Some(link) => self.rotate_with_link(link, command),
                 None => self.begin_resealing(command),
             },
@@ -231,12 +251,15 @@ impl<'a> Apply<'a> {
             }
             Command::SetOfflinePeriod { account, days } => self.set_offline_period(*account, *days),
             Command::FailSync { account, seq, reason } => self.fail_sync(*account, *seq, reason),
-            Command::Register { .. } => self.register_and_request(command, options),
-            Command::Readmit { account, .. } => match &options.binding {
+            Command::Register { first_request, .. } => self.register_and_request(command, first_request.as_deref()),
+            Command::Readmit { account, binding, .. } => match binding {
                 Some(binding) => self.readmit_bound(*account, binding, command),
                 None => self.readmit(command),
             },
-            Command::Numbered { instance, .. } => self.product_request(*instance, command, options),
+            Command::Numbered { instance, number, digest, action, sender } => {
+                self.take_sender(*instance, *number, sender, sender.host.as_deref())?;
+                self.numbered(*instance, *number, digest, action, sender)
+            }
             Command::EndLeases { term, silent } => self.end_leases(*term, silent),
             Command::CancelWait { instance } => self.cancel_wait(*instance),
             Command::FreeSeat { instance, license } => self.free_seat(*instance, *license),
@@ -257,8 +280,8 @@ impl<'a> Apply<'a> {
             Command::NoteAdvice { advice } => self.note_advice(advice),
             Command::NoteNeeds { needs } => self.note_needs(needs),
             Command::ShareDemand { vendor, is_shared } => self.share_demand(*vendor, *is_shared),
-            Command::EraseUser { user, records, is_continued } => {
-                self.erase_user(user, &options.erased_hosts, records, *is_continued)
+            Command::EraseUser { user, records, is_continued, hosts } => {
+                self.erase_user(user, hosts, records, *is_continued)
             }
             Command::Report(report) => self.report(report),
             Command::RemoveReporter { account, udi } => self.remove_reporter(*account, udi),
@@ -290,26 +313,13 @@ impl<'a> Apply<'a> {
             Command::EndCluster { node_id } => self.end_cluster(*node_id),
             Command::SetReceiver { receiver } => self.set_receiver(receiver),
             Command::DeleteReceiver { name } => self.delete_receiver(name),
-            Command::NoteDelivery { delivery, sent } => {
-                self.note_delivery(delivery, *sent, options.progress.as_deref())
+            Command::NoteDelivery { delivery, sent, progress } => {
+                self.note_delivery(delivery, *sent, progress.as_deref())
             }
             Command::AdmitUser { user } => self.admit_user(user),
             Command::SkipIds { ids } => self.skip_ids(*ids),
-            Command::WithOptions { .. }
-            | Command::IfUnchanged { .. }
-            | Command::WithProofs { .. }
-            | Command::ForJobs { .. }
-            | Command::WithHolder { .. }
-            | Command::WithSource { .. }
-            | Command::Enforcing { .. }
-            | Command::WithoutExpiry { .. }
-            | Command::WithHost { .. }
-            | Command::WithTermEnds { .. }
-            | Command::WithBinding { .. }
-            | Command::WithLostSyncs { .. }
-            | Command::WithFirstRequest { .. }
-            | Command::WithCaLink { .. } => {
-                Err(refuse(Reason::Invalid, "A command with options cannot wrap another wrapper."))
+            Command::IfUnchanged { .. } | former_commands!() => {
+                Err(refuse(Reason::Invalid, "This form of a command is only for the logs of older releases."))
             }
         }
     }

@@ -8,7 +8,6 @@ use super::{
     MAX_EVENTS, MAX_OLD_AUDIT, MAX_OLD_EVENTS, MAX_SUBJECTS, NewEvent, Severity, Subject, Subjects, Topic,
 };
 use crate::basics::{AccountId, EventSeq, MAX_MESSAGE, MAX_NAME, Millis, VirtualAccountId, inputs};
-use crate::frozen::sentences;
 use crate::messages::{EventValues, check_size};
 use crate::state::{Apply, Done, Outcome, State};
 use std::sync::Arc;
@@ -28,13 +27,10 @@ impl Apply<'_> {
         concerns: Subjects,
     ) {
         let kind = values.kind();
-        if !self.state.has_values() {
-            return self.store_event(severity, account, kind, sentences::event(self.state, &values), None, concerns);
-        }
         self.store_event(severity, account, kind, values.message(), Some(values.into()), concerns);
     }
 
-    fn store_event(
+    pub fn store_event(
         &mut self,
         severity: Severity,
         account: Option<AccountId>,
@@ -65,7 +61,7 @@ impl Apply<'_> {
         if seq - first >= MAX_EVENTS {
             meta.first_event += 1;
             // The new event has the same place in the ring, and so in its record.
-            if let Some(old) = self.state.events.remove(&first, self.changes).filter(|_| self.state.has_orders()) {
+            if let Some(old) = self.state.events.remove(&first, self.changes) {
                 self.keep_event(old);
             }
         }
@@ -92,7 +88,7 @@ impl Apply<'_> {
         if entry.seq - meta.first_audit >= MAX_AUDIT {
             let old = self.state.audit.remove(&meta.first_audit, self.changes);
             meta.first_audit += 1;
-            if let Some(old) = old.filter(|_| self.state.has_orders()) {
+            if let Some(old) = old {
                 self.keep_audit(old);
             }
         }
@@ -160,10 +156,6 @@ impl Apply<'_> {
 
     /// Keeps the name of something that was just deleted, and the usage history of a virtual account.
     pub fn keep_deleted(&mut self, id: u64, name: &str, was: DeletedKind) {
-        if !self.state.has_orders() {
-            self.forget_usage(VirtualAccountId(id));
-            return;
-        }
         for topic in Topic::EVENTS.into_iter().chain([Topic::Usage]) {
             self.state.gaps.remove(&(id, topic), self.changes);
         }
@@ -195,7 +187,7 @@ impl Apply<'_> {
 
     /// Removes what is older than [`HISTORY_DAYS`]. It looks only once a second, so that requests do not pay for it.
     pub fn forget_history(&mut self) {
-        if self.before.0 / 1_000 == self.now.0 / 1_000 || !self.state.has_orders() || self.state.meta.spares() {
+        if self.before.0 / 1_000 == self.now.0 / 1_000 || self.state.meta.spares() {
             return;
         }
         let first_day = (self.state.meta.confirmed().0 / Millis::DAY).saturating_sub(HISTORY_DAYS);
@@ -233,9 +225,9 @@ impl Apply<'_> {
         }
     }
 
-    pub fn note_event(&mut self, event: &NewEvent, values: Option<&EventValues>) -> Done {
+    pub fn note_event(&mut self, event: &NewEvent) -> Done {
         inputs::name("kind of event", &event.kind)?;
-        if let Some(values) = values {
+        if let Some(values) = event.values.as_deref() {
             check_size(&values.json())?;
             self.event(event.severity, event.account, values.clone());
             return Ok(Outcome::Done);
@@ -247,9 +239,6 @@ impl Apply<'_> {
 
     /// Each changed setting has its own entry, and a long change has several.
     pub fn audit_each_line(&mut self, action: &str, detail: &str) {
-        if !self.state.has_policies() {
-            return self.audit(action, detail);
-        }
         detail.split('\n').for_each(|line| self.audit(action, line));
     }
 }

@@ -17,7 +17,6 @@ pub use limits::{
 pub use records::{Deleted, DeletedKind, Event, HistoryGap, NewEvent, Severity, Subject, Subjects, Topic, is_person};
 
 use crate::basics::{AccountId, EventSeq, Millis, Place, VirtualAccountId};
-use crate::frozen::version_3;
 use crate::state::State;
 
 impl State {
@@ -64,15 +63,7 @@ impl State {
             Place::Account(id) => (id.0, self.account(id)?.requested_at),
             Place::VirtualAccount(id) => (id.0, self.virtual_account(id)?.created),
         };
-        let earlier = self.events_lost().filter(|until| topic != Topic::Usage && created <= *until);
+        let earlier = self.meta.events_lost.filter(|until| topic != Topic::Usage && created <= *until);
         self.gaps.get(&(id, topic)).map(|gap| gap.day).max(earlier.map(|until| until.0 / Millis::DAY))
-    }
-
-    /// See [`crate::Meta::events_lost`].
-    pub(crate) fn events_lost(&self) -> Option<Millis> {
-        if !self.has_orders() {
-            return version_3::events_lost(self);
-        }
-        self.meta.events_lost
     }
 }

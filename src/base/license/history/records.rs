@@ -146,7 +146,9 @@ pub struct NewEvent {
     pub severity: Severity,
     pub account: Option<AccountId>,
     pub kind: String,
+    /// With `values`, only the audit log stores this.
     pub message: String,
+    pub values: Option<Box<EventValues>>,
 }
 
 names!(Severity {

@@ -96,7 +96,6 @@ impl AlertValues {
                 ),
                 format!("Correct the tag on the product, or synchronize. {SEE_DENIALS}"),
             ),
-            // Until an upgrade is finished, this is stored as a sentence, whose erasure needs the words around the rule.
             Self::RuleBypassed { virtual_account, license, missing, rule } => text(
                 format!(
                     "A product with no {} got {license} in {virtual_account}, although the rule \"{rule}\" might apply to it.",

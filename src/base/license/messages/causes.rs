@@ -6,8 +6,8 @@
 //! problem, so its shortage stays an alert of its own.
 
 use super::alert_texts::{RENEW, RETRY, WITHOUT_CENTRAL, coming_stop, stopping, text};
-use super::{AlertText, AlertValues, AlertView, Grace, listed, sentence};
-use crate::alerts::{AlertKey, AlertKind, is_about_clock};
+use super::{AlertText, AlertValues, Grace, listed, sentence};
+use crate::alerts::{Alert, AlertKey, AlertKind, is_about_clock};
 use crate::basics::{AccountId, Millis, VendorId};
 use crate::history::Severity;
 use crate::state::State;
@@ -33,31 +33,31 @@ pub enum AlertCause {
 pub struct AlertCauses<'a> {
     state: &'a State,
     /// The alerts about terms that have ended, by source.
-    ended: BTreeMap<&'a str, AlertView<'a>>,
+    ended: BTreeMap<&'a str, &'a Alert>,
     /// The accounts whose synchronization fails, and since when.
     failing: BTreeMap<AccountId, Millis>,
     /// The data node that has been offline the longest.
-    lost_node: Option<AlertView<'a>>,
+    lost_node: Option<&'a Alert>,
     clock_jump: Option<Millis>,
 }
 
 impl<'a> AlertCauses<'a> {
-    pub fn among(state: &'a State, alerts: impl IntoIterator<Item = AlertView<'a>>) -> Self {
+    pub fn among(state: &'a State, alerts: impl IntoIterator<Item = &'a Alert>) -> Self {
         let mut causes =
             Self { state, ended: BTreeMap::new(), failing: BTreeMap::new(), lost_node: None, clock_jump: None };
-        for view in alerts {
-            match (view.key.kind, view.values) {
+        for alert in alerts {
+            match (alert.key.kind, alert.values.as_deref()) {
                 (AlertKind::LicensesExpired | AlertKind::LicensesSuspended, _) => {
-                    causes.ended.insert(&view.alert.key.source, view);
+                    causes.ended.insert(&alert.key.source, alert);
                 }
                 (AlertKind::SynchronizationFailed, _) => {
-                    causes.failing.extend(view.account.map(|id| (id, view.raised)))
+                    causes.failing.extend(alert.account.map(|id| (id, alert.raised)))
                 }
-                (AlertKind::ClockSkew, _) if is_about_clock(&view.key) => causes.clock_jump = Some(view.raised),
+                (AlertKind::ClockSkew, _) if is_about_clock(&alert.key) => causes.clock_jump = Some(alert.raised),
                 (_, Some(AlertValues::NodeOffline { .. }))
-                    if causes.lost_node.is_none_or(|known| view.raised < known.raised) =>
+                    if causes.lost_node.is_none_or(|known| alert.raised < known.raised) =>
                 {
-                    causes.lost_node = Some(view);
+                    causes.lost_node = Some(alert);
                 }
                 _ => {}
             }
@@ -66,20 +66,20 @@ impl<'a> AlertCauses<'a> {
     }
 
     #[must_use]
-    pub fn of(&self, view: AlertView<'_>) -> AlertCause {
-        self.shared(view).unwrap_or_else(|| AlertCause::Single(view.key.clone()))
+    pub fn of(&self, alert: &Alert) -> AlertCause {
+        self.shared(alert).unwrap_or_else(|| AlertCause::Single(alert.key.clone()))
     }
 
-    fn shared(&self, view: AlertView<'_>) -> Option<AlertCause> {
+    fn shared(&self, alert: &Alert) -> Option<AlertCause> {
         use AlertKind as Kind;
-        let term_end = |view: AlertView<'_>| Some(AlertCause::TermEnd(view.account?, view.key.kind, view.due?));
-        match (view.key.kind, view.values) {
-            (Kind::LicensesExpiring | Kind::LicensesExpired | Kind::LicensesSuspended, _) => term_end(view),
+        let term_end = |alert: &Alert| Some(AlertCause::TermEnd(alert.account?, alert.key.kind, alert.due?));
+        match (alert.key.kind, alert.values.as_deref()) {
+            (Kind::LicensesExpiring | Kind::LicensesExpired | Kind::LicensesSuspended, _) => term_end(alert),
             (Kind::InsufficientLicenses | Kind::LicensesDenied | Kind::LicensesRunningOut, _) => {
-                term_end(*self.ended.get(view.key.source.as_str()).filter(|ended| explains(**ended, view))?)
+                term_end(*self.ended.get(alert.key.source.as_str()).filter(|ended| explains(ended, alert))?)
             }
             (_, Some(AlertValues::RenewalNotFetched { end, .. })) => {
-                Some(AlertCause::TermEnd(view.account?, Kind::LicensesExpiring, *end))
+                Some(AlertCause::TermEnd(alert.account?, Kind::LicensesExpiring, *end))
             }
             (
                 Kind::SynchronizationFailed
@@ -88,14 +88,14 @@ impl<'a> AlertCauses<'a> {
                 | Kind::ProofExpiring
                 | Kind::ProofExpired,
                 _,
-            ) => self.of_account(view.account?),
+            ) => self.of_account(alert.account?),
             (_, Some(AlertValues::ProductCertificateExpiring { .. })) => {
                 let vendor = self.state.server_certificate().vendor;
                 let has_vendor = |id: &&AccountId| self.state.account(**id).is_some_and(|one| one.vendor == vendor);
                 self.of_account(*self.failing.keys().find(has_vendor)?)
             }
             (Kind::ClockSkew, _) => Some(AlertCause::WrongClock),
-            (_, Some(AlertValues::NodeOffline { .. })) => Some(AlertCause::LostNode(view.key.source.clone())),
+            (_, Some(AlertValues::NodeOffline { .. })) => Some(AlertCause::LostNode(alert.key.source.clone())),
             (
                 _,
                 Some(
@@ -119,9 +119,9 @@ impl<'a> AlertCauses<'a> {
 }
 
 /// Whether the end of a term is the whole reason for another alert about its pool.
-fn explains(ended: AlertView<'_>, other: AlertView<'_>) -> bool {
+fn explains(ended: &Alert, other: &Alert) -> bool {
     let Some(Lapse { quantity, grace, .. }) = Lapse::of(ended) else { return false };
-    match other.values {
+    match other.values.as_deref() {
         Some(AlertValues::InsufficientLicenses { in_use, available, .. }) => {
             in_use.saturating_sub(*available) <= quantity
         }
@@ -146,8 +146,8 @@ struct Lapse<'a> {
 }
 
 impl<'a> Lapse<'a> {
-    fn of(view: AlertView<'a>) -> Option<Self> {
-        match view.values? {
+    fn of(alert: &'a Alert) -> Option<Self> {
+        match alert.values.as_deref()? {
             &AlertValues::LicensesExpired { ref virtual_account, ref license, quantity, end, stop, grace }
             | &AlertValues::LicensesSuspended { ref virtual_account, ref license, quantity, end, stop, grace } => {
                 Some(Self { virtual_account, license, quantity, end, stop, grace })
@@ -165,58 +165,51 @@ impl<'a> Lapse<'a> {
 pub struct AlertGroup<'a> {
     pub cause: AlertCause,
     /// The alert that names the cause is first. It stands for the group.
-    pub members: Vec<AlertView<'a>>,
+    pub members: Vec<&'a Alert>,
 }
 
 impl<'a> AlertGroup<'a> {
     /// Groups alerts by their causes: the unacknowledged groups first, then by severity and date.
-    pub fn all(causes: &AlertCauses<'_>, alerts: impl IntoIterator<Item = AlertView<'a>>) -> Vec<Self> {
+    pub fn all(causes: &AlertCauses<'_>, alerts: impl IntoIterator<Item = &'a Alert>) -> Vec<Self> {
         let mut by_cause = BTreeMap::<_, Vec<_>>::new();
-        alerts.into_iter().for_each(|view| by_cause.entry(causes.of(view)).or_default().push(view));
+        alerts.into_iter().for_each(|alert| by_cause.entry(causes.of(alert)).or_default().push(alert));
         let mut groups = Vec::from_iter(by_cause.into_iter().map(|(cause, members)| Self::new(cause, members)));
         groups.sort_by_cached_key(|group| {
             let lead = group.lead();
-            (
-                group.is_acknowledged(),
-                Reverse(group.severity()),
-                lead.due.is_none(),
-                lead.due,
-                lead.raised,
-                &lead.alert.key,
-            )
+            (group.is_acknowledged(), Reverse(group.severity()), lead.due.is_none(), lead.due, lead.raised, &lead.key)
         });
         groups
     }
 
     /// `members` is not empty.
     #[must_use]
-    pub fn new(cause: AlertCause, mut members: Vec<AlertView<'a>>) -> Self {
+    pub fn new(cause: AlertCause, mut members: Vec<&'a Alert>) -> Self {
         debug_assert!(!members.is_empty());
-        let distance = |view: &AlertView<'_>| match (&cause, view.key.kind) {
+        let distance = |alert: &&Alert| match (&cause, alert.key.kind) {
             (AlertCause::TermEnd(_, kind, _), own) => u8::from(own != *kind),
-            (AlertCause::LostNode(node), _) => u8::from(view.key.source != *node),
+            (AlertCause::LostNode(node), _) => u8::from(alert.key.source != *node),
             (AlertCause::Central(_), kind) => u8::from(kind != AlertKind::SynchronizationFailed),
-            (AlertCause::WrongClock, AlertKind::ClockSkew) => u8::from(!is_about_clock(&view.key)),
+            (AlertCause::WrongClock, AlertKind::ClockSkew) => u8::from(!is_about_clock(&alert.key)),
             (AlertCause::WrongClock, _) => 2,
             (AlertCause::Unsynchronized(_) | AlertCause::Single(_), _) => 0,
         };
-        members.sort_by_key(|view| (distance(view), Reverse(view.severity), view.raised, &view.alert.key));
+        members.sort_by_key(|alert| (distance(alert), Reverse(alert.severity), alert.raised, &alert.key));
         Self { cause, members }
     }
 
     #[must_use]
-    pub fn lead(&self) -> AlertView<'a> {
+    pub fn lead(&self) -> &'a Alert {
         self.members[0]
     }
 
     #[must_use]
     pub fn severity(&self) -> Severity {
-        self.members.iter().map(|view| view.severity).fold(Severity::Informational, Severity::max)
+        self.members.iter().map(|alert| alert.severity).fold(Severity::Informational, Severity::max)
     }
 
     #[must_use]
     pub fn is_acknowledged(&self) -> bool {
-        self.members.iter().all(|view| view.acknowledged.is_some())
+        self.members.iter().all(|alert| alert.acknowledged.is_some())
     }
 
     /// The cause in words, with its next step.
@@ -237,27 +230,27 @@ impl<'a> AlertGroup<'a> {
         let lead = self.lead();
         let has_summary = self.text().message != lead.message;
         let is_lapse =
-            |source: &str| self.members.iter().any(|one| one.key.source == source && Lapse::of(*one).is_some());
-        let line = |view: &AlertView<'a>| {
-            let source = view.alert.key.source.as_str();
-            if has_summary && let Some(lapse) = Lapse::of(*view) {
+            |source: &str| self.members.iter().any(|one| one.key.source == source && Lapse::of(one).is_some());
+        let line = |alert: &&'a Alert| {
+            let source = alert.key.source.as_str();
+            if has_summary && let Some(lapse) = Lapse::of(alert) {
                 return Some((source, self.of_pool(source, lapse)));
             }
-            match view.values {
+            match alert.values.as_deref() {
                 // The line of the pool has it.
                 _ if has_summary && is_lapse(source) => None,
-                _ if !has_summary && view.key == lead.key => None,
+                _ if !has_summary && alert.key == lead.key => None,
                 Some(AlertValues::SynchronizationFailed { account, reason }) => {
                     Some((source, format!("{account}: {}", sentence(reason))))
                 }
-                _ => Some((source, view.message.clone())),
+                _ => Some((source, alert.message.clone())),
             }
         };
         self.members.iter().filter_map(line).collect()
     }
 
     fn of_terms(&self, kind: AlertKind) -> Option<AlertText> {
-        let lapses = Vec::from_iter(self.members.iter().filter_map(|view| Lapse::of(*view)));
+        let lapses = Vec::from_iter(self.members.iter().filter_map(|alert| Lapse::of(alert)));
         if lapses.len() < 2 {
             return None;
         }
@@ -287,8 +280,8 @@ impl<'a> AlertGroup<'a> {
             _ => "expired",
         };
         let mut line = format!("{license} in {virtual_account}: {quantity} {state}");
-        for view in self.members.iter().filter(|view| view.key.source == source) {
-            match view.values {
+        for alert in self.members.iter().filter(|alert| alert.key.source == source) {
+            match alert.values.as_deref() {
                 Some(AlertValues::InsufficientLicenses { in_use, .. }) => line += &format!(", {in_use} in use"),
                 Some(AlertValues::LicensesDenied { .. }) => line += ", products were denied",
                 Some(AlertValues::LongWait { .. }) => line += ", products are waiting",
@@ -299,18 +292,19 @@ impl<'a> AlertGroup<'a> {
     }
 
     fn of_central(&self) -> Option<AlertText> {
-        let failed = self.members.iter().filter(|view| view.key.kind == AlertKind::SynchronizationFailed).count();
+        let failed = self.members.iter().filter(|alert| alert.key.kind == AlertKind::SynchronizationFailed).count();
         (failed > 1).then(|| {
             text(format!("Synchronization with central fails for {failed} accounts. {WITHOUT_CENTRAL}"), RETRY)
         })
     }
 
     fn of_clocks(&self) -> Option<AlertText> {
-        let is_of_node = |view: &&AlertView<'_>| {
-            view.key.kind == AlertKind::ClockSkew && !matches!(view.values, Some(AlertValues::TimeStandsStill { .. }))
+        let is_of_node = |alert: &&&Alert| {
+            alert.key.kind == AlertKind::ClockSkew
+                && !matches!(alert.values.as_deref(), Some(AlertValues::TimeStandsStill { .. }))
         };
         let nodes = self.members.iter().filter(is_of_node);
-        let nodes = Vec::from_iter(nodes.map(|view| &view.key.source));
+        let nodes = Vec::from_iter(nodes.map(|alert| &alert.key.source));
         if nodes.len() < 2 || is_about_clock(&self.lead().key) {
             return None;
         }
@@ -324,8 +318,8 @@ impl<'a> AlertGroup<'a> {
 
 impl State {
     /// The open alerts that a reader `sees`, by cause.
-    pub fn alert_groups(&self, sees: impl Fn(AlertView<'_>) -> bool) -> Vec<AlertGroup<'_>> {
-        let seen = Vec::from_iter(self.alert_views().filter(|view| sees(*view)));
+    pub fn alert_groups(&self, sees: impl Fn(&Alert) -> bool) -> Vec<AlertGroup<'_>> {
+        let seen = Vec::from_iter(self.alerts().filter(|alert| sees(alert)));
         AlertGroup::all(&AlertCauses::among(self, seen.iter().copied()), seen)
     }
 }

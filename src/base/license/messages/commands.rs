@@ -1,10 +1,9 @@
-//! The commands with which a node reports an event or raises an alert. Until an upgrade is finished, they carry the
-//! sentences instead of the values.
+//! The commands with which a node reports an event or raises an alert.
 
 use super::{AlertValues, EventValues};
 use crate::alerts::{Alert, AlertKey};
-use crate::basics::{AccountId, MAX_MESSAGE, Millis, inputs};
-use crate::command::{Command, CommandOptions};
+use crate::basics::{AccountId, Millis};
+use crate::command::Command;
 use crate::history::{NewEvent, Severity};
 use crate::server::CLOCK_JUMP;
 use crate::state::State;
@@ -49,41 +48,38 @@ impl NewAlert {
     #[must_use]
     pub fn is_open(&self, state: &State) -> bool {
         let Some(open) = state.alert(&self.key).filter(|open| open.severity == self.severity) else { return false };
-        if state.has_values() {
-            return state.alert_values(&self.key) == Some(&self.values);
-        }
-        let worded = self.worded();
-        (&open.message, &open.action) == (&worded.message, &worded.action)
+        open.values.as_deref() == Some(&self.values)
     }
 
     /// The command that raises or updates it.
     #[must_use]
-    pub fn command(&self, state: &State) -> Command {
-        let alert = if state.has_values() { self.unworded() } else { self.worded() };
-        let options = CommandOptions { alert: Some(Box::new(self.values.clone())), ..CommandOptions::default() };
-        state.command_with(Command::RaiseAlert { alert }, options)
+    pub fn command(&self) -> Command {
+        Command::RaiseAlert { alert: self.clone().unworded() }
     }
 
-    /// The alert with sentences that fit into a command.
-    #[must_use]
-    pub fn worded(&self) -> Alert {
-        let text = self.values.text();
-        let [message, action] = [text.message, text.action].map(|text| inputs::cut(&text, MAX_MESSAGE).to_owned());
-        Alert { message, action, ..self.unworded() }
-    }
-
-    pub(crate) fn unworded(&self) -> Alert {
-        let Self { severity, account, due, .. } = *self;
-        Alert { account, due, ..Alert::new(self.key.clone(), severity, String::new(), "") }
+    pub(crate) fn unworded(self) -> Alert {
+        let Self { key, severity, account, due, values } = self;
+        let [message, action] = Default::default();
+        Alert {
+            key,
+            severity,
+            account,
+            raised: Millis(0),
+            due,
+            message,
+            action,
+            acknowledged: None,
+            values: Some(values.into()),
+        }
     }
 }
 
 impl EventValues {
     /// The command that records it as an event of the server. Its sentence is for the audit log, which stores text.
     #[must_use]
-    pub fn command(self, severity: Severity, state: &State) -> Command {
-        let event = NewEvent { severity, account: None, kind: self.kind().to_owned(), message: self.message() };
-        let options = CommandOptions { event: Some(Box::new(self)), ..CommandOptions::default() };
-        state.command_with(Command::NoteEvent { event }, options)
+    pub fn command(self, severity: Severity) -> Command {
+        let kind = self.kind().to_owned();
+        let message = self.message();
+        Command::NoteEvent { event: NewEvent { severity, account: None, kind, message, values: Some(self.into()) } }
     }
 }

@@ -24,7 +24,6 @@ pub use commands::NewAlert;
 pub use events::{CopyEffect, EventValues, LicenseCount, SeatEnding, Spelling};
 pub use fields::{Address, GroupEntry, Host, Note, Product, ProductUser, Rule, RuleText, Text, VirtualAccountName};
 pub(crate) use fields::{ERASED, Field, check_size};
-pub use stored::{AlertPlace, AlertView, StoredAlertValues};
 
 /// As in `1 day` and `2 days`.
 fn counted(count: u64, noun: &str) -> String {

@@ -3,7 +3,6 @@
 use super::{LICENSES_EXPIRED_SHOWN, Pool};
 use crate::alerts::AlertKind;
 use crate::basics::{LicenseId, Millis, VirtualAccountId};
-use crate::frozen::version_6;
 use crate::state::{Index, State};
 use crate::terms::{License, MAX_GRACE_DAYS, Term};
 use std::collections::BTreeSet;
@@ -56,9 +55,6 @@ impl State {
     /// The next time at which the terms of a pool have an effect. It does not depend on the policy, which can change
     /// while the pool is in the index.
     pub(crate) fn next_boundary(&self, pool: &Pool) -> Option<Millis> {
-        if !self.has_pool_grace() {
-            return version_6::next_boundary(self, pool);
-        }
         let lead = self.settings.licenses_expiring();
         let before = |end: Millis| [lead, NOTICE].map(|lead| Millis(end.0.saturating_sub(lead)));
         let fixed = pool.ends().flat_map(|end| before(end).into_iter().chain([end, end.plus(LICENSES_EXPIRED_SHOWN)]));
@@ -71,9 +67,6 @@ impl State {
     /// The next end of a term that deserves an alert, and how many licenses it takes away.
     pub(crate) fn expiring_term(&self, pool: &Pool) -> Option<(Millis, u64)> {
         let lead = self.settings.licenses_expiring();
-        if !self.has_pool_grace() {
-            return pool.expiring(lead);
-        }
         let is_due = |end: Millis| self.short_lead(pool, end).is_none_or(|lead| end <= pool.evaluated.plus(lead));
         pool.coming_losses(lead).filter(|&(end, _)| is_due(end) && !self.is_harmless(pool, end)).min()
     }
@@ -91,9 +84,6 @@ impl State {
 
     /// The last end of a term that deserves an alert, and how many fewer licenses there are since.
     pub(crate) fn ended_term(&self, pool: &Pool) -> Option<(Millis, u64)> {
-        if !self.has_pool_grace() {
-            return pool.expired();
-        }
         let after_grace = if pool.purchased == 0 { SHOWN_AFTER_GRACE } else { 0 };
         let shown = LICENSES_EXPIRED_SHOWN.max(self.grace_of(pool) + after_grace).min(LONGEST_SHOWN);
         pool.past_losses(shown).filter(|&(end, _)| !self.is_harmless(pool, end)).max()
@@ -155,7 +145,7 @@ impl State {
     /// The end of the grace period after `end`, as alerts name it. `None` if there is no grace period.
     pub(crate) fn grace_stop(&self, pool: &Pool, end: Millis, grace: u64) -> Option<Millis> {
         let grace = self.grace_after(pool, end, grace);
-        (self.has_pool_grace() && grace > 0).then(|| end.plus(grace))
+        (grace > 0).then(|| end.plus(grace))
     }
 }
 

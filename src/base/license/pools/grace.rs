@@ -6,7 +6,7 @@
 use super::Pool;
 use super::supply::Extended;
 use crate::basics::{AccountId, LicenseId, Millis, VirtualAccountId};
-use crate::state::State;
+use crate::state::{State, overridable};
 use crate::terms::License;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -19,8 +19,9 @@ impl State {
 
     /// The same with each ended term whose grace period has outlasted `time`.
     pub(super) fn graced_after(&self, pool: &Pool, grace: u64, time: Millis) -> u64 {
+        overridable!(self, graced_after());
         let now = self.meta.expiry;
-        if !self.has_pool_grace() || pool.ends().all(|end| end > now) {
+        if pool.ends().all(|end| end > now) {
             return 0;
         }
         let own = self.extended(pool, grace, now);
@@ -51,7 +52,7 @@ impl State {
     /// The next end of a running grace period at which a product can lose its substitutes, to a product that starts
     /// before then.
     pub(crate) fn substitutes_due(&self, va: VirtualAccountId, license: &License, at: Millis) -> Option<Millis> {
-        if !self.has_exact_grace() || !license.policy.ends() || self.pool(va, license.id)?.substitution <= 0 {
+        if !license.policy.ends() || self.pool(va, license.id)?.substitution <= 0 {
             return None;
         }
         let group = self.connected(license.id);

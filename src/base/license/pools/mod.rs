@@ -32,7 +32,7 @@ pub use usage_days::{UsageDay, UsageHistory};
 
 use crate::alerts::{Alert, AlertKey, AlertKind};
 use crate::basics::{LicenseId, Millis, VirtualAccountId};
-use crate::state::State;
+use crate::state::{State, overridable};
 use crate::terms::{Bridge, Term, place_renewals, take_terms};
 
 impl State {
@@ -63,9 +63,7 @@ impl State {
         let now = self.meta.expiry;
         let pool = self.pool(va, license);
         let terms = pool.map(|pool| pool.terms.clone()).unwrap_or_default();
-        if !self.has_orders() {
-            return take_terms(terms, quantity, start, now);
-        }
+        overridable!(self, split_terms(terms, quantity, start, now));
         let start = start.or_else(|| pool.filter(|pool| pool.purchased_at(now) == 0)?.next_start(now));
         let [moved, left] = take_terms(terms, quantity, start, now)?;
         let (later, left) = left.into_iter().partition(|term| term.start > now);

@@ -6,8 +6,7 @@
 //! products are.
 
 use crate::basics::{LicenseId, VirtualAccountId};
-use crate::frozen::version_3;
-use crate::state::State;
+use crate::state::{State, overridable};
 use crate::terms::{License, OverUse};
 use std::collections::BTreeMap;
 
@@ -15,9 +14,7 @@ impl State {
     /// How many more of a license the products of a virtual account can take. `None`: no limit.
     #[must_use]
     pub fn free(&self, va: VirtualAccountId, license: LicenseId) -> Option<u64> {
-        if !self.has_orders() {
-            return version_3::free(self, va, license);
-        }
+        overridable!(self, free(self, va, license));
         let here = self.free_in(va, license)?;
         let missing_elsewhere = |id: &LicenseId| self.missing_elsewhere(va, *id);
         let group = self.group(&license);
@@ -40,7 +37,7 @@ impl State {
             let in_grace = self.in_grace_period(pool.va, license).min(pool.shortage());
             Some(
                 room.saturating_add(pool.balance())
-                    .saturating_add_unsigned(self.shortage_by_term(*account, pool).max(in_grace))
+                    .saturating_add_unsigned(self.shortage_by_term(pool).max(in_grace))
                     .saturating_add_unsigned(license.over_use().beyond(self.usable(pool, license))?),
             )
         });

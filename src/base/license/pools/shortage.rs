@@ -6,9 +6,9 @@
 
 use super::supply::Lapse;
 use super::{Excess, Pool};
-use crate::basics::{AccountId, Millis, VirtualAccountId};
-use crate::frozen::{version_9, version_11};
-use crate::state::State;
+use crate::basics::{Millis, VirtualAccountId};
+use crate::frozen::version_11;
+use crate::state::{State, overridable};
 use crate::terms::{ENFORCE_AFTER, License, OverUse};
 use smallvec::SmallVec;
 
@@ -119,17 +119,15 @@ impl State {
     }
 
     /// The part of a shortage that the end of a term has caused, and no transfer of it or of its renewal.
-    pub(crate) fn shortage_by_term(&self, account: AccountId, pool: &Pool) -> u64 {
-        if !self.has_term_ends() {
-            return version_9::shortage_by_term(self, account, pool);
-        }
+    pub(crate) fn shortage_by_term(&self, pool: &Pool) -> u64 {
+        overridable!(self, shortage_by_term(self, pool));
         pool.shortage().saturating_sub(pool.excess.map_or(0, |excess| excess.quantity))
     }
 
     /// The end of a grace period that has begun at `since` without the end of a term. It does not outlast that of the
     /// account's last term.
     fn stop_after(&self, license: &License, since: Millis) -> Millis {
-        if !self.has_last_stop() {
+        if !self.is_upgraded() {
             return version_11::stop_after(self, license, since);
         }
         let stop = since.plus(license.policy.grace());
@@ -139,10 +137,8 @@ impl State {
 
     /// When the grace of a holder with this rank is over. `None`: never.
     pub(crate) fn grace_ends(&self, va: VirtualAccountId, license: &License, rank: u64) -> Option<Millis> {
+        overridable!(self, grace_ends(self, va, license, rank));
         let policy = &license.policy;
-        if !self.has_term_ends() {
-            return Some(self.allowed_until(va, license, rank)?.plus(policy.grace()));
-        }
         if !policy.ends() {
             let stop = self.enforced_until(va, license)?;
             return self.stops_every_product(license).then_some(stop);
@@ -180,18 +176,13 @@ impl State {
 
     /// The latest date until which a holder with this rank can borrow. `None`: any.
     pub(crate) fn borrowable_until(&self, va: VirtualAccountId, license: &License, rank: u64) -> Option<Millis> {
-        if !self.has_term_ends() {
-            return self.allowed_until(va, license, rank);
-        }
+        overridable!(self, borrowable_until(self, va, license, rank));
         self.grace_ends(va, license, rank)
     }
 
     /// When the grace period of a pool's shortage is over. For an excess, it begins at `since`.
     pub(crate) fn shortage_stop(&self, pool: &Pool, since: Millis) -> Millis {
         let Some(license) = self.license(pool.license) else { return since.plus(ENFORCE_AFTER) };
-        if !self.has_term_ends() {
-            return since.plus(license.policy.grace());
-        }
         let by_terms = self.shortage_lapse(pool).map(|lapse| lapse.stop);
         // Products that have over-used the license have their own date.
         let is_transferred = pool.excess.is_some_and(|excess| excess.quantity > pool.over_used);

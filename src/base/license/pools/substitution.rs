@@ -8,7 +8,7 @@
 
 use super::Pool;
 use crate::basics::{LicenseId, VirtualAccountId};
-use crate::state::State;
+use crate::state::{State, overridable};
 use crate::terms::License;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -91,9 +91,7 @@ impl State {
                 }
             }
         }
-        if !self.has_orders() {
-            return (loans, spare);
-        }
+        overridable!(self, substituted(loans, spare));
         for (to, _) in &borrowers {
             while spare[to] < 0 && make_room(*to, &borrowers, &mut loans, &mut spare) {}
         }

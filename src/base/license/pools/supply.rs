@@ -5,7 +5,7 @@
 
 use super::{LICENSES_EXPIRED_SHOWN, OUTLOOK, Pool};
 use crate::basics::{Cause, Denial, LicenseId, Millis, VirtualAccountId};
-use crate::state::State;
+use crate::state::{State, overridable};
 use crate::terms::{License, OverUse, Term, TermEnd, next_change, quantity_at};
 use smallvec::SmallVec;
 
@@ -259,7 +259,8 @@ impl State {
 
     /// When the terms stop being enough for a holder with this rank, under a policy that then takes licenses away.
     pub(crate) fn allowed_until(&self, va: VirtualAccountId, license: &License, rank: u64) -> Option<Millis> {
-        if !self.has_orders() || !license.policy.ends() {
+        overridable!(self, allowed_until());
+        if !license.policy.ends() {
             return None;
         }
         self.lasts_until(va, license.id, rank, license.policy.over_use)
@@ -312,7 +313,7 @@ impl State {
     /// When products stop under a policy that allows overage and sets no grace period. Overage is granted in any virtual
     /// account, so the terms of the whole account count. `None`: never, or the policy sets the date itself.
     pub(crate) fn enforced_until(&self, va: VirtualAccountId, license: &License) -> Option<Millis> {
-        if !self.has_orders() || license.policy.ends() {
+        if license.policy.ends() {
             return None;
         }
         // Each request asks this, and a perpetual license need not read the other virtual accounts.
@@ -326,7 +327,7 @@ impl State {
     /// Whether [`Self::enforced_until`] also binds the products that do not ask for it. A license that the vendor has
     /// given to the account without ever selling a term has no end, and they can use it as overage.
     pub(crate) fn stops_every_product(&self, license: &License) -> bool {
-        self.has_last_stop() && self.account_pools(license).next().is_some()
+        self.is_upgraded() && self.account_pools(license).next().is_some()
     }
 
     /// The denial after [`Self::enforced_until`].

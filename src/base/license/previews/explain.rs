@@ -108,7 +108,7 @@ impl State {
         apply.change_license(license.id, |license| license.policy.versions = None);
         apply.source = Some(inquiry.address.clone());
         // As a checkout and `licraft agent run` do.
-        apply.enforces = self.has_pool_grace();
+        apply.enforces = true;
         if let Some(group) = inquiry.group {
             let name = apply.group_in(va, group)?.name.clone();
             apply.change_group(va, &name, &[(MemberKind::User, inquiry.user.clone())], &[], false)?;

@@ -2,7 +2,6 @@
 
 use crate::allocation::{MemberKind, RuleChanges};
 use crate::basics::{InstanceId, LicenseId, Refusal, VirtualAccountId, names};
-use crate::command::Command;
 use crate::products::Instance;
 use crate::queue::Turn;
 use crate::state::{Apply, Changes, State, UPKEEP};
@@ -122,7 +121,6 @@ impl State {
     /// # Errors
     /// If they would be refused.
     pub fn preview_rules(&self, changes: &RuleChanges) -> Result<RulePreview, Refusal> {
-        self.knows(&Command::ApplyRules { changes: Box::default() })?;
         let mut after = self.clone();
         let mut keys = Changes::new();
         let mut apply = Apply::new(&mut after, &mut keys, UPKEEP, self.now());

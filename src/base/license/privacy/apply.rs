@@ -5,7 +5,8 @@ use super::eraser::Eraser;
 use super::limits::{MAX_ERASED_HOSTS, SWEPT_IN_BULK, SWEPT_PER_SECOND};
 use super::{ERASED_PER_COMMAND, NameSweep, PastKey};
 use crate::basics::{Reason, refuse};
-use crate::messages::{AlertPlace, EventValues};
+use crate::frozen::version_11::{AlertPlace, store_values};
+use crate::messages::EventValues;
 use crate::seats::SeatUse;
 use crate::state::{Apply, Changes, Done, Outcome, State, TIME};
 use std::sync::Arc;
@@ -42,7 +43,7 @@ impl Apply<'_> {
 
     /// Goes on with the daily sweep. Requests pay for it only once a second; a command that `is_bulk` does much more.
     pub fn expire_names(&mut self, is_bulk: bool) {
-        if !is_bulk && self.before.0 / 1_000 == self.now.0 / 1_000 || !self.state.has_privacy_choices() {
+        if !is_bulk && self.before.0 / 1_000 == self.now.0 / 1_000 {
             return;
         }
         if self.state.meta.clock_ahead > 0 || self.state.meta.resuming {
@@ -106,15 +107,15 @@ impl Apply<'_> {
                 state.old_events.put(event, changes);
             }
             Edit::Event(event) => drop(state.events.put(event, changes)),
-            Edit::ClearedAlert(past, values) => {
+            Edit::ClearedAlert(past) => {
                 let place = AlertPlace::Cleared(past.seq);
                 state.past_alerts.put(past, changes);
-                self.set_alert_values(place, values);
+                store_values(self, place);
             }
-            Edit::Notice(notice, values) => {
+            Edit::Notice(notice) => {
                 let place = AlertPlace::Notice(notice.seq);
                 state.notices.put(notice, changes);
-                self.set_alert_values(place, values);
+                store_values(self, place);
             }
             Edit::Delivery(delivery) => drop(state.deliveries.put(delivery, changes)),
             Edit::Rejections { token, kept } => {

@@ -7,11 +7,12 @@ use crate::allocation::{Bypass, RuleKind, RuleTarget, RuleUse};
 use crate::basics::{EventSeq, LicenseId, Millis, TokenId};
 use crate::demand::{DenialRecord, Hold};
 use crate::history::Event;
-use crate::messages::{AlertValues, AlertView, ERASED};
+use crate::messages::ERASED;
 use crate::seats::SeatUse;
 use crate::state::State;
 use crate::tokens::{Token, TokenRejection};
 use smol_str::SmolStr;
+use std::sync::Arc;
 
 /// A row without its names.
 pub(super) enum Edit {
@@ -27,8 +28,8 @@ pub(super) enum Edit {
         names: (String, String),
     },
     Event(Event),
-    ClearedAlert(PastAlert, Option<AlertValues>),
-    Notice(Notice, Option<AlertValues>),
+    ClearedAlert(PastAlert),
+    Notice(Notice),
     Delivery(DeliveryAttempt),
     Rejections {
         token: TokenId,
@@ -98,12 +99,12 @@ impl State {
                 event.and_then(|event| eraser.event(event))
             }
             PastTable::ClearedAlerts => self.past_alerts.row(&number).and_then(|past| {
-                let (alert, values) = eraser.alert(self.cleared_view(past))?;
-                Some(Edit::ClearedAlert(PastAlert { alert, ..past.clone() }, values))
+                let alert = eraser.alert(&past.alert)?;
+                Some(Edit::ClearedAlert(PastAlert { alert, ..past.clone() }))
             }),
             PastTable::Notices => self.notices.row(&number).and_then(|notice| {
-                let (alert, values) = eraser.alert(self.notice_view(notice))?;
-                Some(Edit::Notice(Notice { alert, ..*notice }, values))
+                let alert = eraser.alert(&notice.alert)?;
+                Some(Edit::Notice(Notice { alert, ..*notice }))
             }),
             PastTable::Deliveries => self.deliveries.row(&number).and_then(|delivery| eraser.delivery(delivery)),
             PastTable::TokenRejections => self.tokens.row(&TokenId(number)).and_then(|token| eraser.rejections(token)),
@@ -175,16 +176,14 @@ impl Eraser {
             .then(|| Edit::Event(Event { message: values.message(), values: Some(values.into()), ..event.clone() }))
     }
 
-    fn alert(&self, view: AlertView<'_>) -> Option<(Alert, Option<AlertValues>)> {
-        let mut alert = view.alert.clone();
-        let Some(stored) = view.values else {
-            alert.message = self.alert_message(&view.message);
-            return (alert.message != view.message).then_some((alert, None));
-        };
-        let mut values = stored.clone();
-        values.visit(&mut |field| self.erase(field));
-        alert.set_text(values.text());
-        (values != *stored).then_some((alert, Some(values)))
+    fn alert(&self, stored: &Alert) -> Option<Alert> {
+        let mut alert = stored.clone();
+        match &mut alert.values {
+            Some(values) => Arc::make_mut(values).visit(&mut |field| self.erase(field)),
+            None => alert.message = self.alert_message(&alert.message),
+        }
+        alert.word();
+        (alert != *stored).then_some(alert)
     }
 
     fn delivery(&self, delivery: &DeliveryAttempt) -> Option<Edit> {

@@ -90,8 +90,7 @@ impl State {
     /// If `user` cannot be the name of a user.
     pub fn user_traces(&self, user: &str) -> Result<UserTraces, Refusal> {
         let by_name = Eraser::of_user(self, user, &[])?;
-        // Older nodes would not know the hosts of the command.
-        let hosts = if self.has_values() { self.own_hosts(&by_name) } else { Vec::new() };
+        let hosts = self.own_hosts(&by_name);
         let eraser = Eraser::of_user(self, user, &hosts)?;
         let mut traces = UserTraces { hosts, ..UserTraces::default() };
         let first = self.next_past_record(PastKey::FIRST, &eraser);

@@ -305,6 +305,18 @@ pub struct Sender {
     pub release_date: String,
     /// It joins the queue, or stays there, if too few seats are free.
     pub waits: bool,
+    /// Its IP address.
+    pub address: Option<String>,
+    /// The host on which it now runs. An empty one withdraws its host names.
+    pub host: Option<String>,
+    /// The machine for which licenses per device count.
+    pub machine: Option<String>,
+    /// It stops after the term and its grace period under every policy. From data version 12 on, all products do, and
+    /// this only adds that a license which never had a term is denied.
+    pub enforces: bool,
+    /// It has stopped using its borrowed licenses offline. It keeps those that it requests, so a seat becomes a lease
+    /// without a moment in which a waiter could take it.
+    pub ends_borrowing: bool,
 }
 
 pub(crate) fn instance_name(host_name: Option<&str>, udi: &Udi) -> String {

@@ -176,8 +176,7 @@ impl State {
     /// wait, or its next request ends at least a part of the wait.
     #[must_use]
     pub fn waits_at(&self, id: InstanceId, now: Millis) -> Option<u64> {
-        let (waiter, instance) = self.waiter(id).zip(self.instance(id))?;
-        if !self.goes_on_waiting(instance, waiter, now) {
+        if self.demands_of(id).iter().any(|demand| self.turn(demand, now) != Turn::Later) {
             return None;
         }
         self.queue_position(id)

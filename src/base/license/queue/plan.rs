@@ -7,7 +7,7 @@ use super::Demand;
 use super::add_ons::{Jam, Unwinding};
 use super::forecast::Forecast;
 use crate::basics::{LicenseId, VirtualAccountId};
-use crate::state::State;
+use crate::state::{State, overridable};
 use smallvec::SmallVec;
 use std::collections::BTreeSet;
 
@@ -61,7 +61,7 @@ impl<'a> Plan<'a> {
                 if passed.as_ref().is_some_and(|passed| demand.is_like(passed)) || self.has_no_cap_left(&demand) {
                     continue;
                 }
-                if state.has_rule_files() && state.excluded(&demand).next().is_some() {
+                if is_barred(state, &demand) {
                     continue;
                 }
                 // What is kept for this demand depends on its other queues, too.
@@ -134,4 +134,10 @@ impl<'a> Plan<'a> {
         }
         kept
     }
+}
+
+/// Whether a rule denies the demand, so that nothing is kept for it.
+fn is_barred(state: &State, demand: &Demand<'_>) -> bool {
+    overridable!(state, is_barred());
+    state.excluded(demand).next().is_some()
 }

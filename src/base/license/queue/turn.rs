@@ -3,12 +3,11 @@
 use super::add_ons::{Jam, Unwinding};
 use super::forecast::Forecast;
 use super::plan::Plan;
-use super::{Demand, Spot, Waiter};
+use super::{Demand, Spot};
 use crate::allocation::{RuleTarget, Substitution};
 use crate::basics::{Cause, Denial, LicenseId, Millis, VirtualAccountId};
-use crate::frozen::version_4;
 use crate::products::Instance;
-use crate::state::State;
+use crate::state::{State, overridable};
 use crate::terms::{License, OverUse};
 
 /// When a demand is served.
@@ -183,9 +182,10 @@ impl State {
 
     /// Whether a waiter would have to wait for the return of these seats. Overlapping borrowers could starve it.
     pub(crate) fn borrowing_delays_queue(&self, instance: &Instance, license: &License, count: u64) -> bool {
+        overridable!(self, borrowing_delays_queue());
         let va = instance.va;
         let is_limited_seat = license.policy.lease_seconds > 0 && license.over_use() != OverUse::Allow;
-        if !self.has_backfill() || !is_limited_seat || !self.is_awaited(va, license.id) {
+        if !is_limited_seat || !self.is_awaited(va, license.id) {
             return false;
         }
         let mut before = Forecast::only(self, va, &self.index.holdings.borrowed);
@@ -211,18 +211,8 @@ impl State {
         free: u64,
         admission: &Admission,
     ) -> u64 {
-        if !self.has_backfill() {
-            return version_4::after_queue(self, instance, license, free);
-        }
+        overridable!(self, left_by_queue(self, instance, license, free));
         admission.kept.iter().find(|(id, _)| *id == license).map_or(free, |(_, kept)| kept.leaves(free))
-    }
-
-    /// Whether the next request of a waiter would end no part of its wait.
-    pub(crate) fn goes_on_waiting(&self, instance: &Instance, waiter: &Waiter, now: Millis) -> bool {
-        if !self.has_backfill() {
-            return version_4::must_wait(self, instance, &waiter.counts, now);
-        }
-        self.demands_of(instance.id).iter().all(|demand| self.turn(demand, now) == Turn::Later)
     }
 }
 

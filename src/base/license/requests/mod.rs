@@ -79,7 +79,7 @@ impl LicenseStatus {
 impl State {
     /// Adds the dates for a product that asks to stop after its term. From data version 12 on, every product has them.
     pub fn add_enforced_dates(&self, instance: &Instance, authorization: &mut Authorization) {
-        if self.has_last_stop() {
+        if self.is_upgraded() {
             return;
         }
         let Some(va) = self.virtual_account(instance.va) else { return };

@@ -22,7 +22,7 @@ impl Apply<'_> {
     /// Everything is now sealed with a key that every data node has. The old key is deleted when all secrets are
     /// resealed. The next synchronizations replace the certificates from central.
     pub fn begin_resealing(&mut self, command: &Command) -> Done {
-        let Command::BeginResealing { key, previous, cluster_ca, server_key, node_keys } = command else {
+        let Command::BeginResealing { key, previous, cluster_ca, server_key, node_keys, .. } = command else {
             unreachable!("dispatched by carry_out")
         };
         let (key, previous) = (*key, *previous);

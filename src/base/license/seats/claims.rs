@@ -26,9 +26,6 @@ impl State {
     }
 
     pub(crate) fn paid_until(&self, instance: &Instance, license: LicenseId) -> Option<Millis> {
-        if !self.has_orders() {
-            return None;
-        }
         self.lasts_until(instance.va, license, self.rank(instance, license), OverUse::Refuse)
     }
 

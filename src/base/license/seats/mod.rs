@@ -23,9 +23,6 @@ use std::ops::Range;
 impl State {
     /// Why an instance cannot take `needed` more, if there is more to say than that all are in use.
     pub(crate) fn cause(&self, instance: &Instance, license: &License, needed: u64) -> Option<Cause> {
-        if !self.has_orders() {
-            return None;
-        }
         let (va, id, now) = (instance.va, license.id, self.meta.expiry);
         let missing = needed.saturating_sub(self.free_in(va, id).unwrap_or(0));
         if missing == 0 {
@@ -188,7 +185,7 @@ impl State {
 
     /// The lease that the holder of a seat is told. The vendor may have shortened it since the seat was taken.
     pub(crate) fn promised_lease(&self, seat: &Seat, license: &License) -> u64 {
-        if !self.has_orders() || license.policy.lease_seconds == 0 {
+        if license.policy.lease_seconds == 0 {
             return seat.lease_seconds;
         }
         seat.lease_seconds.min(license.policy.lease_seconds)

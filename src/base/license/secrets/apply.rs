@@ -14,7 +14,7 @@ impl Apply<'_> {
 
     /// The same for a secret that another service has made.
     pub fn check_long_sealed(&self, what: &str, secret: &Sealed) -> Result<(), Refusal> {
-        match self.state.has_long_secrets() && (1..=MAX_LONG_SECRET).contains(&secret.0.len()) {
+        match (1..=MAX_LONG_SECRET).contains(&secret.0.len()) {
             true => self.check_sealing_key(what, secret),
             false => self.check_sealed(what, secret),
         }

@@ -54,7 +54,7 @@ pub(crate) struct Apply<'a> {
     pub short: Vec<(VirtualAccountId, LicenseId)>,
     /// The ends of terms that the changed pools have just learned of. They can explain a new shortage.
     pub ended: Vec<(VirtualAccountId, LicenseId, Millis)>,
-    /// The licenses that were just granted, if they can take substitutes from others. Until data version 9.
+    /// The licenses that were just granted, for [`super::Overrides::note_grant`].
     pub taken: Vec<(VirtualAccountId, LicenseId)>,
     /// The changed pools have lost licenses to a transfer. That has a grace period of its own.
     pub is_transfer: bool,
@@ -62,9 +62,8 @@ pub(crate) struct Apply<'a> {
     pub former_graces: Vec<(LicenseId, u64)>,
     /// See [`Apply::expect_ending`].
     pub hold_endings: BTreeMap<(InstanceId, LicenseId), HoldEnding>,
-    // The options of the command that effects read; see [`crate::CommandOptions`].
+    // The fields of the command that many effects read.
     pub term_ends: TermEnds,
-    pub lost_after: Option<u64>,
     pub source: Option<String>,
     pub host: Option<Arc<str>>,
     pub machine: Option<String>,
@@ -89,7 +88,6 @@ impl<'a> Apply<'a> {
             former_graces: Vec::new(),
             hold_endings: BTreeMap::new(),
             term_ends: TermEnds::new(),
-            lost_after: None,
             source: None,
             host: None,
             machine: None,

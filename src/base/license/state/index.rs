@@ -92,7 +92,7 @@ impl Index {
         for token in state.tokens.values() {
             index.add_token(token);
         }
-        for pool in state.seat_rules.keys().copied().chain(state.allocation_rules.keys().map(|key| (key.0, key.1))) {
+        for pool in state.allocation_rules.keys().map(|key| (key.0, key.1)) {
             if !index.rules.contains_key(&pool) {
                 index.set_rules(pool, PoolRules::read(state, pool));
             }

@@ -4,12 +4,14 @@
 
 mod apply;
 mod index;
+mod overrides;
 mod table;
 mod tables;
 
 pub(crate) use apply::{Apply, Done, TIME};
 pub use apply::{Outcome, UPKEEP};
 pub(crate) use index::Index;
+pub(crate) use overrides::{Overrides, overridable};
 pub use tables::{Record, RecordKey, State};
 
 use crate::basics::Millis;

@@ -3,7 +3,7 @@
 //! Images, snapshots and backups contain these records. [`State::from_records`] builds the state from them.
 
 use super::table::{Schema, Single, Table};
-use super::{Changes, Index};
+use super::{Index, Overrides};
 use crate::access::{AdminIdentity, ApiClient, Session, User};
 use crate::accounts::{Account, StoredAttestation, StoredVendor, VirtualAccount};
 use crate::alerts::{
@@ -19,8 +19,8 @@ use crate::basics::{
 use crate::certificates::{BrowserCertificate, CaLineage, ServerCertificate};
 use crate::command::RequestRecord;
 use crate::demand::{DemandBlock, DemandTotals, DenialRecord, HistoryStart, HoldNote, LastHold, PoolDay, UnmetDemand};
+use crate::frozen::version_11::{self, AlertPlace, StoredAlertValues};
 use crate::history::{AUDIT_BLOCK, AuditEntry, Deleted, EVENT_BLOCK, Event, HistoryGap, MAX_AUDIT, MAX_EVENTS, Topic};
-use crate::messages::{AlertPlace, StoredAlertValues};
 use crate::metering::{KeptUsage, Reporter};
 use crate::pools::{Pool, UsageHistory};
 use crate::privacy::NameSweep;
@@ -54,6 +54,8 @@ macro_rules! records {
             $(pub(crate) $field: records!(@field $form $type, Number<$number>),)+
             /// Follows from the records.
             pub(crate) index: Index,
+            /// `None` except during a command from an older log.
+            pub(crate) overrides: Option<&'static Overrides>,
         }
 
         // The compiler would derive both traits, but it would walk through all tables again for each async method that
@@ -63,10 +65,11 @@ macro_rules! records {
         unsafe impl Send for State {}
         #[allow(unsafe_code)]
         unsafe impl Sync for State {}
-        const _: fn(&State) = |State { $($field,)+ index }| {
+        const _: fn(&State) = |State { $($field,)+ index, overrides }| {
             fn is_send_and_sync(_: &(impl Send + Sync)) {}
             $(is_send_and_sync($field);)+
             is_send_and_sync(index);
+            is_send_and_sync(overrides);
         };
 
         /// The key of a record: its table, and the key there. Images and snapshots have the records in this order.
@@ -276,27 +279,12 @@ impl State {
             {
                 instance.share_with(last);
             }
-            record.word_events();
+            record.word();
             state.load(record);
         }
-        state.word_alerts();
+        version_11::load_values(&mut state);
         state.index = Index::of(&state);
         state
-    }
-
-    /// Gives the alerts their sentences, which changes no record.
-    fn word_alerts(&mut self) {
-        let unchanged = &mut Changes::new();
-        for StoredAlertValues { place, values } in self.alert_values.rows() {
-            let alert = match place {
-                AlertPlace::Open(key) => self.alerts.edit(key, unchanged),
-                AlertPlace::Cleared(seq) => self.past_alerts.edit(seq, unchanged).map(|past| &mut past.alert),
-                AlertPlace::Notice(seq) => self.notices.edit(seq, unchanged).map(|notice| &mut notice.alert),
-            };
-            if let Some(alert) = alert {
-                alert.set_text(values.text());
-            }
-        }
     }
 }
 

@@ -45,9 +45,7 @@ impl State {
         let mut shortfall = Shortfall::default();
         for va in self.virtual_accounts(license.account) {
             shortfall.unmet += self.pool(va.id, license.id).map_or(0, |pool| pool.unmet_by_shortage);
-            if self.has_denial_records() {
-                shortfall.waits += self.queue(va.id, license.id).count() as u64;
-            }
+            shortfall.waits += self.queue(va.id, license.id).count() as u64;
             let log = self.demand_log(va.id, license.id).rev();
             for entry in log.take_while(|entry| entry.at.plus(SHORTFALL_PERIOD) > self.now()) {
                 shortfall.denials += u64::from(entry.kind == DemandKind::Denied);

@@ -20,12 +20,12 @@ pub use limits::{
     MAX_TOLERATED, MAX_VERSION_NUMBERS, RENEWAL_GAP,
 };
 pub use placement::normal;
-pub(crate) use placement::{BY_DATES, recognize, recognize_known, share_terms, take_terms};
+pub(crate) use placement::{BY_DATES, recognize, recognize_known, recognize_replayed, share_terms, take_terms};
 pub use placement::{next_change, quantity_at};
 pub use policy::{Copies, CountedBy, Meter, OverUse, Period, Policy};
 pub use records::{Billing, Entitlement, License, Proofs, Term};
 pub(crate) use records::{check_entitlements, check_proofs};
-pub(crate) use renewals::{Bridge, place_renewals};
+pub(crate) use renewals::{Bridge, Placed, by_series, place_renewals};
 pub use versions::Versions;
 
 use crate::basics::{AccountId, LicenseId};

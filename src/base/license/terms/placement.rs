@@ -3,8 +3,7 @@
 use super::renewals::follow_reduction;
 use super::{Billing, Bridge, Term, place_renewals};
 use crate::basics::Millis;
-use crate::frozen::version_5;
-use crate::state::State;
+use crate::state::{State, overridable};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
@@ -96,7 +95,7 @@ pub(crate) fn recognize(
 }
 
 /// The same for orders that were replayed after a restore of central: their series is gone, and a new one has appeared.
-fn recognize_replayed(held: &mut [Vec<Term>], terms: &mut [Term], now: Millis) -> Vec<Vec<Term>> {
+pub(crate) fn recognize_replayed(held: &mut [Vec<Term>], terms: &mut [Term], now: Millis) -> Vec<Vec<Term>> {
     let before: BTreeSet<u64> = held.iter().flatten().map(|term| term.series).collect();
     let after: BTreeSet<u64> = terms.iter().map(|term| term.series).collect();
     let replaces = |old: &Term, new: &Term| {
@@ -120,19 +119,15 @@ pub(crate) fn recognize_known(held: &mut [Vec<Term>], terms: &mut [Term]) -> Vec
 
 /// Distributes the terms of central among places that have `held` others. The last place is the default one.
 pub(crate) fn share_terms(state: &State, mut held: Vec<Vec<Term>>, mut terms: Vec<Term>) -> Vec<Vec<Term>> {
-    if !state.has_allocation() {
-        return version_5::share_terms(state, held, terms);
-    }
+    overridable!(state, share_terms(state, held, terms));
     let before = held.clone();
     let known = recognize_known(&mut held, &mut terms);
     let replayed = recognize_replayed(&mut held, &mut terms, state.now());
     let kept = known.into_iter().zip(replayed).map(|(known, replayed)| normal([known, replayed].concat()));
     let mut places = place_renewals(state, kept.collect(), terms, Bridge::MayOverlap);
-    if state.has_bridges() {
-        let lost = held.iter().flatten().filter(|term| term.quantity > 0 && term.series != 0);
-        for (series, start) in lost.map(|term| (term.series, term.start)).collect::<BTreeSet<_>>() {
-            follow_reduction(&before, &mut places, series, start);
-        }
+    let lost = held.iter().flatten().filter(|term| term.quantity > 0 && term.series != 0);
+    for (series, start) in lost.map(|term| (term.series, term.start)).collect::<BTreeSet<_>>() {
+        follow_reduction(&before, &mut places, series, start);
     }
     places
 }

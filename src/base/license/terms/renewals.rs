@@ -6,8 +6,7 @@
 
 use super::{RENEWAL_GAP, Term, normal};
 use crate::basics::Millis;
-use crate::frozen::version_9;
-use crate::state::State;
+use crate::state::{State, overridable};
 use std::cmp::Reverse;
 
 const NEVER: Millis = Millis(u64::MAX);
@@ -30,7 +29,7 @@ struct Vacancy {
 }
 
 /// A term, and its place if it already has one.
-type Placed = (Option<usize>, Term);
+pub(crate) type Placed = (Option<usize>, Term);
 
 /// Adds each `new` term to the places with a term that it continues, and the rest to the last place.
 pub(crate) fn place_renewals(
@@ -39,9 +38,7 @@ pub(crate) fn place_renewals(
     new: Vec<Term>,
     bridge: Bridge,
 ) -> Vec<Vec<Term>> {
-    if !state.has_bridges() {
-        return version_9::place_renewals(places, new);
-    }
+    overridable!(state, place_renewals(places, new, bridge));
     let new = normal(new);
     if new.is_empty() {
         return places;
@@ -50,13 +47,13 @@ pub(crate) fn place_renewals(
     let all = placed.chain(new.into_iter().map(|term| (None, term))).collect();
     let mut vacancies = Vec::new();
     for series in by_series(all) {
-        place_series(state, series, &mut places, &mut vacancies, bridge);
+        place_series(series, &mut places, &mut vacancies, bridge);
     }
     places.into_iter().map(normal).collect()
 }
 
 /// Each series in the order of time, and the series in the order of their first terms.
-fn by_series(mut all: Vec<Placed>) -> Vec<Vec<Placed>> {
+pub(crate) fn by_series(mut all: Vec<Placed>) -> Vec<Vec<Placed>> {
     all.sort_by_key(|(place, term)| (term.start, place.is_none(), Reverse(end(term))));
     let mut series: Vec<Vec<Placed>> = Vec::new();
     for placed in all {
@@ -69,13 +66,7 @@ fn by_series(mut all: Vec<Placed>) -> Vec<Vec<Placed>> {
 }
 
 /// Places one series. Its first terms fill `vacancies`, and it adds those that it leaves.
-fn place_series(
-    state: &State,
-    series: Vec<Placed>,
-    places: &mut [Vec<Term>],
-    vacancies: &mut Vec<Vacancy>,
-    bridge: Bridge,
-) {
+fn place_series(series: Vec<Placed>, places: &mut [Vec<Term>], vacancies: &mut Vec<Vacancy>, bridge: Bridge) {
     let spans: Vec<_> = series.iter().map(|(_, term)| (term.start, end(term))).collect();
     let paid_until = |before: Millis| spans.iter().filter(|(start, _)| *start < before).map(|(_, end)| *end).max();
     let (Some(&(first, _)), Some(last)) = (spans.first(), paid_until(NEVER)) else { return };
@@ -108,7 +99,7 @@ fn place_series(
             parts.push((vacancy.place, vacancy.until, part));
         }
         // A renewal that was transferred away leaves no vacancy. That shows after each place has taken its own part.
-        unmatched += if place.is_some() && state.has_transferred_renewals() { term.quantity } else { 0 };
+        unmatched += if place.is_some() { term.quantity } else { 0 };
         if series.peek().is_none_or(|(place, next)| place.is_none() || next.start > start) {
             for vacancy in continued.iter_mut().filter(|vacancy| vacancy.until == NEVER) {
                 let transferred = vacancy.quantity.min(unmatched);

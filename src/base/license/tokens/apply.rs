@@ -6,25 +6,36 @@ use super::{
 };
 use crate::allocation::MemberKind;
 use crate::basics::{MAX_NAME, MAX_TEXT, Millis, Reason, Refusal, TokenId, at, inputs, refuse};
-use crate::command::{Command, CommandOptions};
-use crate::frozen::sentence_erasure;
+use crate::command::Command;
 use crate::history::{Severity, Subject};
 use crate::messages::{Address, EventValues, Product};
 use crate::state::{Apply, Done, Outcome};
 use smallvec::SmallVec;
 
 impl Apply<'_> {
-    pub fn create_token(&mut self, command: &Command, options: &CommandOptions) -> Done {
-        let Command::CreateToken { va, hash, sealed, description, expires_days, max_uses, export_controlled, replaces } =
-            command
+    pub fn create_token(&mut self, command: &Command) -> Done {
+        let Command::CreateToken {
+            va,
+            hash,
+            sealed,
+            description,
+            expires_days,
+            max_uses,
+            export_controlled,
+            replaces,
+            is_for_jobs,
+            never_expires,
+            user,
+            group,
+        } = command
         else {
             unreachable!("dispatched by carry_out")
         };
-        if !options.user.is_empty() {
-            MemberKind::User.canonical(&options.user).map_err(|message| refuse(Reason::Invalid, message).at("user"))?;
+        if !user.is_empty() {
+            MemberKind::User.canonical(user).map_err(|message| refuse(Reason::Invalid, message).at("user"))?;
         }
-        options.group.map(|id| self.group_in(*va, id)).transpose()?;
-        let ephemeral = options.is_for_jobs;
+        group.map(|id| self.group_in(*va, id)).transpose()?;
+        let ephemeral = *is_for_jobs;
         if ephemeral && replaces.is_some() {
             return Err(
                 refuse(Reason::Invalid, "A job replaces no device; leave out the serial number.").at("replaces")
@@ -62,7 +73,7 @@ impl Apply<'_> {
             sealed: sealed.clone(),
             description: description.clone(),
             created: self.now,
-            expires: if options.never_expires { Token::NEVER } else { self.now.plus(expires_days * Millis::DAY) },
+            expires: if *never_expires { Token::NEVER } else { self.now.plus(expires_days * Millis::DAY) },
             max_uses: *max_uses,
             uses: 0,
             export_controlled: *export_controlled,
@@ -70,14 +81,14 @@ impl Apply<'_> {
             created_by: inputs::cut(self.actor, MAX_NAME).to_owned(),
             replaces: replaces.clone(),
             ephemeral,
-            user: options.user.clone(),
-            group: options.group,
+            user: user.clone(),
+            group: *group,
             last_used: None,
             rejections: Vec::new(),
         };
         self.state.index.add_token(&token);
         self.state.tokens.put(token, self.changes);
-        let days = (!options.never_expires).then_some(*expires_days);
+        let days = (!*never_expires).then_some(*expires_days);
         let concerns = SmallVec::from([Subject::VirtualAccount(*va), Subject::Token(id)]);
         self.inform_about(account, EventValues::TokenCreated { token: id, days }, concerns);
         Ok(Outcome::Created(id.0))
@@ -149,7 +160,7 @@ impl Apply<'_> {
     }
 
     /// Does nothing if the token was extended in the meantime.
-    pub fn note_rejection(&mut self, id: TokenId, requester: &str, options: &CommandOptions) -> Done {
+    pub fn note_rejection(&mut self, id: TokenId, requester: &str, host: &str, address: &str) -> Done {
         inputs::text("requester", requester, MAX_TEXT)?;
         let token = self.token(id)?;
         let Some(reason) = token.refusal(self.now) else { return Ok(Outcome::Done) };
@@ -158,10 +169,6 @@ impl Apply<'_> {
         }
         let account = self.va(token.va)?.account;
         let concerns = SmallVec::from([Subject::VirtualAccount(token.va), Subject::Token(id)]);
-        let (host, address) = match &options.host {
-            Some(host) => (host.as_str(), options.source.as_deref().unwrap_or_default()),
-            None => sentence_erasure::requester_parts(requester),
-        };
         inputs::text("host", host, MAX_TEXT)?;
         inputs::text("address", address, MAX_TEXT)?;
         let values = EventValues::TokenRejected {
@@ -188,7 +195,7 @@ impl Apply<'_> {
 
     /// A product has registered with the token.
     pub fn use_token(&mut self, id: TokenId, spends_use: bool) {
-        let last_used = self.state.has_token_history().then_some(self.now);
+        let last_used = Some(self.now);
         self.change_token(id, |token| {
             token.uses += u64::from(spends_use);
             token.last_used = last_used;
@@ -221,11 +228,10 @@ impl Apply<'_> {
             }
             _ => "was used the maximum number of times",
         };
-        let is_extensible = self.state.has_token_history() && !token.revoked;
-        let next = if is_extensible {
-            "ask an administrator to extend it, or to create a new one"
-        } else {
+        let next = if token.revoked {
             "create a new one"
+        } else {
+            "ask an administrator to extend it, or to create a new one"
         };
         Err(refuse(reason, format!("Registration token {} {what}; {next}.", token.id)))
     }

@@ -174,7 +174,7 @@ mod tests {
             assert!(!matches!(outcome, Outcome::Refused(_)), "{outcome:?}");
             state.accounts().next().map(|account| account.id)
         };
-        apply(Command::Initialize { server_uid: name("00ff"), administrator });
+        apply(Command::Initialize { server_uid: name("00ff"), administrator, data_version: DATA_VERSION });
         let (smart_account, virtual_account) = (name("S"), name("V"));
         let asked = AccountRequest { name: name("TEST"), smart_account, virtual_account, ..AccountRequest::default() };
         let account = apply(Command::RequestAccount(asked)).unwrap();
@@ -189,7 +189,16 @@ mod tests {
         apply(Command::ApproveAccount { account, keys });
         let entitlements = vec![entitlement("A", 1, 9_000), entitlement("B", 10, 8_000), entitlement("C", 100, 7_000)];
         let (ca_chain, signer_cert, response) = (vec![vec![4]], vec![5], [0; 32]);
-        apply(Command::ActivateAccount { account, ca_chain, signer_cert, entitlements, response, signed: None });
+        apply(Command::ActivateAccount {
+            account,
+            ca_chain,
+            signer_cert,
+            entitlements,
+            response,
+            signed: None,
+            proofs: Default::default(),
+            term_ends: Default::default(),
+        });
         state
     }
 

@@ -8,7 +8,7 @@ use raft::Replica;
 /// Brings the state up to the configuration files of the nodes that answer.
 pub(super) async fn record(replica: &Replica) {
     let state = replica.ledger().state();
-    if !state.has_address_notes() {
+    if !state.is_upgraded() {
         return;
     }
     for node in state.data_nodes() {

@@ -2,7 +2,6 @@
 //! (`keys/renewal.rs`). The active node then tells Raft to use them. The sender may also be a copy of the
 //! node, so an administrator must confirm each move before that node receives new keys.
 
-use super::names;
 use crate::observation::facts::{has_shared_address, is_here};
 use config::{is_host, split_port, with_port};
 use license::{AlertValues, Command, EventValues, Member, NewAlert, Outcome, Settings, Severity, State, Text};
@@ -51,11 +50,6 @@ fn taken_unless(
     let Some(private) = cluster_host(cluster).filter(|_| is_host(public)) else {
         return Some("these addresses are not valid".to_owned());
     };
-    if let Some(why) = names::unsupported(state).filter(|_| is_name(public) || is_name(&private)) {
-        return Some(format!(
-            "{why}; leave `host` out of the configuration file until you have run `licraft ha upgrade --finish`"
-        ));
-    }
     let own = |taken: &str| taken == public || taken == private;
     let change = format!(
         "set another `{}` in the configuration file of this node",
@@ -157,7 +151,7 @@ pub(crate) async fn record_addresses(
     };
     let mut commands = Vec::new();
     if state.members().filter(|member| !member.is_retired()).count() > 1 {
-        commands.push(moved_alert(&state, &known, public, cluster).command(&state));
+        commands.push(moved_alert(&state, &known, public, cluster).command());
     }
     // Without a shared address, products use the address of the node. If it only gets a name, they still do.
     let gets_name = is_name(public) && !is_name(&known.public_address);
@@ -168,7 +162,7 @@ pub(crate) async fn record_addresses(
     }
     let (public_address, cluster_address) = (public.to_owned(), cluster.to_owned());
     commands.push(Command::PutMember { member: Member { public_address, cluster_address, ..known } });
-    commands.push(moved.command(Severity::Informational, &state));
+    commands.push(moved.command(Severity::Informational));
     let actor = format!("node {name}");
     for command in commands {
         if let Outcome::Refused(refusal) = ledger.propose(random::u128(), &actor, command).await? {
@@ -183,7 +177,7 @@ fn moved_alert(state: &State, known: &Member, public: &str, cluster: &str) -> Ne
     /// The earlier addresses that the alert keeps. The event log has all.
     const EARLIER: usize = 3;
     // Even if the node has come back to an old address, the alert must show where its key was used in the meantime.
-    let mut addresses = match state.unconfirmed_move(&known.name).and_then(|open| state.alert_values(&open.key)) {
+    let mut addresses = match state.unconfirmed_move(&known.name).and_then(|open| open.values.as_deref()) {
         Some(AlertValues::NodeMoved { addresses, .. }) => addresses.clone(),
         _ => vec![Text::new(&known.public_address)],
     };

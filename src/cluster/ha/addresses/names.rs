@@ -2,14 +2,8 @@
 
 use crate::judge::MAX_NAMES;
 use config::{PRODUCT_PORT, split_port, with_port};
-use license::State;
 use net::{AdminError, Kind};
 use std::net::IpAddr;
-
-/// An older node takes a cluster with only a name for one that is not deployed, and cannot call a node by its name.
-const SINCE_DATA_VERSION: u64 = 4;
-const OLDER: &str =
-    "a node runs an older version of licraft that does not support names, or the upgrade is not finished";
 
 /// The names in their stored spelling, which is that of a URL.
 ///
@@ -44,34 +38,10 @@ fn spelled(text: &str) -> Option<String> {
     (!nowhere).then(|| name.strip_suffix(&format!(":{PRODUCT_PORT}")).unwrap_or(&name).to_owned())
 }
 
-/// Why neither the cluster nor a node can use a name yet.
-pub(crate) fn unsupported(state: &State) -> Option<&'static str> {
-    (state.data_version() < SINCE_DATA_VERSION).then_some(OLDER)
-}
-
-/// The refusal of `ha deploy --name` before all nodes know names.
-#[must_use]
-pub fn too_old() -> AdminError {
-    AdminError::new(Kind::ClusterState, "this cluster cannot have a name yet, so nothing was changed")
-        .because(OLDER)
-        .hint("upgrade all nodes, then ")
-        .run("ha upgrade --finish")
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use license::Settings;
-
-    #[test]
-    fn a_node_gets_no_name_before_all_nodes_know_names() {
-        use crate::addresses::moved::taken;
-        use crate::identity::own_certificate::tests::records;
-        let [old, new] = [3, 4].map(|version| records([license::Command::UseDataVersion { version }]));
-        assert!(taken(&old, "a", "10.0.0.5", "a.example:7441").unwrap().contains("older version"));
-        assert_eq!(taken(&old, "a", "10.0.0.5", "10.0.0.5:7441"), None);
-        assert_eq!(taken(&new, "a", "a.example", "a.example:7441"), None);
-    }
 
     #[test]
     fn names_are_spelled_as_in_a_url() {

@@ -77,7 +77,7 @@ pub async fn switch_and_return(local: &LocalMember, progress: &Progress) -> Resu
 }
 
 async fn note_passed(local: &LocalMember, progress: &Progress, values: EventValues) -> Result<(), AdminError> {
-    let command = values.command(Severity::Informational, &local.state());
+    let command = values.command(Severity::Informational);
     local.ledger().propose(0, progress.actor(), command).await?;
     Ok(())
 }

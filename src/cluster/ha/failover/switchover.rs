@@ -102,10 +102,6 @@ pub(super) async fn switch(
 /// Puts the measured time into the history, so that the command and the pages show the same.
 async fn record_gap(local: &LocalMember, active: &str, gap_ms: u64) -> anyhow::Result<()> {
     let term = local.replica.raft_metrics().borrow().current_term;
-    if local.state().knows(&license::Command::NoteGap { term, gap_ms }).is_err() {
-        // A node has an older version, so the history keeps the estimate of the active node.
-        return Ok(());
-    }
     let recorded = || local.state().role_changes().any(|change| change.term == term).then_some(());
     local.wait_for(RECORD, recorded).await.context("the switchover is not in the history yet")?;
     let mut client = ClusterClient::new(local.admin_of(active).context("the active node has no address")?);

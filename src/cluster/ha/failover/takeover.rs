@@ -138,8 +138,7 @@ impl Unrecorded {
             _ => gap_ms,
         };
         let began = Instant::now().checked_sub(Duration::from_millis(gap_ms));
-        // An older data version records no interruption, so its absence would prove nothing.
-        self.0 = if replica.ledger().state().has_interruptions() { began.map(|began| (began, newest)) } else { None };
+        self.0 = began.map(|began| (began, newest));
         gap_ms
     }
 }
@@ -148,9 +147,7 @@ async fn record_interruption(replica: Arc<Replica>, cause: &str, term: u64, gap_
     tracing::warn!(cause, gap_ms, "the service was interrupted");
     let command =
         Command::NoteInterruption { node_id: replica.options().node_id, term, cause: cause.to_owned(), gap_ms };
-    if replica.ledger().state().knows(&command).is_ok() {
-        record(&replica, command, term).await;
-    }
+    record(&replica, command, term).await;
 }
 
 /// When this node, which has stopped serving, could last grant a license. That ends with its quorum, not its lease.
@@ -179,7 +176,7 @@ fn gap_ms(
     if is_from_predecessor && heard.is_some_and(|at| at.elapsed() > since_last_change + lease) {
         gap = gap.min(since_last_change.max(lease));
     }
-    if state.data_version() < 2 || state.role_changes().next().is_none() { 0 } else { whole_ms(gap) }
+    if state.role_changes().next().is_none() { 0 } else { whole_ms(gap) }
 }
 
 /// Records `resume`. With `holding`, it then adds the time until the virtual IP was set, which takes seconds with a hook.
@@ -200,9 +197,7 @@ async fn record_takeover(
     let ((), delay) = tokio::join!(record(&replica, resume, term), raised);
     let Some(delay) = delay.filter(|delay| *delay >= SLOW_RAISE) else { return };
     let correction = Command::NoteGap { term, gap_ms: gap_ms + whole_ms(delay) };
-    if replica.ledger().state().knows(&correction).is_ok() {
-        record(&replica, correction, term).await;
-    }
+    record(&replica, correction, term).await;
 }
 
 /// Records the take-over in `term`. Nothing expires before this is done, so it is repeated until it

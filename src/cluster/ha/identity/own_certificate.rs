@@ -206,7 +206,7 @@ pub(crate) mod tests {
         let mut state = State::default();
         let password = license::Sealed(vec![1]);
         let administrator = User::new("a".into(), license::Role::SystemAdministrator, password, false);
-        let first = Command::Initialize { server_uid: "00".into(), administrator };
+        let first = Command::Initialize { server_uid: "00".into(), administrator, data_version: license::DATA_VERSION };
         for command in std::iter::once(first).chain(commands) {
             let request = Request { id: None, actor: "test".into(), command };
             state.apply(Stamp::at(START), &request, &mut Changes::new());

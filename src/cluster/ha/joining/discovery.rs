@@ -154,7 +154,7 @@ impl Discovery {
         );
         if let Some(old) = same().find(|member| !member.is_retired()) {
             ensure!(!is_here(&local.replica, &old.name), "{}, which this node would replace, still answers", old.name);
-            let alert = replaced_alert(old).command(&local.state());
+            let alert = replaced_alert(old).command();
             commit(&*local.ledger(), ACTOR, alert).await?;
             remove_member(local, &old.name, ACTOR, &Progress::channel().0).await?;
         }

@@ -83,8 +83,7 @@ pub fn first_commands(
     let server_uid = hex::encode(random::bytes::<16>());
     let settings = Settings { host_common_name: config.public_address(), ..Settings::of_new_server() };
     let commands = vec![
-        Command::Initialize { server_uid: server_uid.clone(), administrator },
-        Command::UseDataVersion { version: license::DATA_VERSION },
+        Command::Initialize { server_uid: server_uid.clone(), administrator, data_version: license::DATA_VERSION },
         Command::PutMember { member: first_member(config, identity, now)? },
         Command::SetSettings { settings },
     ];

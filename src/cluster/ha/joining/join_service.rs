@@ -300,7 +300,7 @@ mod tests {
             state.clone()
         };
         let administrator = User::new("a".into(), Role::SystemAdministrator, license::Sealed(vec![1]), false);
-        apply(Command::Initialize { server_uid: "00".into(), administrator });
+        apply(Command::Initialize { server_uid: "00".into(), administrator, data_version: license::DATA_VERSION });
         let mut join = |node_id, name: &str, witness| {
             let member = Member {
                 node_id,

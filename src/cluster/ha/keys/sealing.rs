@@ -15,8 +15,8 @@ use documents::next_server_key;
 use futures::future::BoxFuture;
 use ledger::Ledger;
 use license::{
-    CaLink, ClusterCa, Command, CommandOptions, Digest32, Member, Millis, RESEALED_PER_COMMAND, Resealed, SealedPlace,
-    Sealing, SealingKeyId, ServerCertificate, State, UPKEEP,
+    CaLink, ClusterCa, Command, Digest32, Member, Millis, RESEALED_PER_COMMAND, Resealed, SealedPlace, Sealing,
+    SealingKeyId, ServerCertificate, State, UPKEEP,
 };
 use net::{AdminError, Kind};
 use operations::{Progress, on_behalf};
@@ -173,16 +173,9 @@ pub fn begin_rotation(
     let own = state.server_certificate().own_key.as_ref();
     let server_key = own.map(|own| next_server_key(own, sealer, key)).transpose()?;
     let previous = sealer.in_force();
-    let begin = Command::BeginResealing { key, previous, cluster_ca, server_key, node_keys };
-    if !state.has_cluster_trust() {
-        return Ok(begin);
-    }
     let link = former.cross_sign(&ca, now, CLUSTER_CA_DAYS, license::MAX_FORMER_CAS as u8)?;
-    let options = CommandOptions {
-        ca_link: Some(CaLink { former: former.cert_der().to_vec(), link }),
-        ..CommandOptions::default()
-    };
-    Ok(state.command_with(begin, options))
+    let ca_link = Some(CaLink { former: former.cert_der().to_vec(), link });
+    Ok(Command::BeginResealing { key, previous, cluster_ca, server_key, node_keys, ca_link })
 }
 
 fn others(state: &State, me: u64) -> impl Iterator<Item = &Member> {
@@ -315,7 +308,11 @@ mod tests {
         let seal = |context| sealer.seal(context, b"secret");
         let password = seal(User::PASSWORD_CONTEXT);
         let administrator = User::new("admin".into(), Role::SystemAdministrator, password, false);
-        ledger.must(Command::Initialize { server_uid: "00".into(), administrator });
+        ledger.must(Command::Initialize {
+            server_uid: "00".into(),
+            administrator,
+            data_version: license::DATA_VERSION,
+        });
         let request = AccountRequest {
             name: "TEST".into(),
             smart_account: "S".into(),
@@ -340,6 +337,8 @@ mod tests {
             entitlements: vec![],
             response: [0; 32],
             signed: None,
+            proofs: Default::default(),
+            term_ends: Default::default(),
         };
         ledger.must(active);
         for n in 0..=RESEALED_PER_COMMAND as u64 {
@@ -366,6 +365,10 @@ mod tests {
             max_uses: 0,
             export_controlled: false,
             replaces: None,
+            is_for_jobs: false,
+            never_expires: false,
+            user: String::new(),
+            group: None,
         }
     }
 

@@ -12,7 +12,7 @@ pub(crate) const NOTE: Duration = Duration::from_millis(500);
 pub async fn note_operation(local: &LocalMember, progress: &Progress, what: &str) {
     let ledger = local.ledger();
     let actor = progress.actor();
-    let command = operation_event(&ledger.state(), actor, what);
+    let command = operation_event(actor, what);
     if !matches!(tokio::time::timeout(NOTE, commit(&*ledger, actor, command)).await, Ok(Ok(()))) {
         tracing::warn!(actor, what, "the event log may not say who has asked for this");
     }

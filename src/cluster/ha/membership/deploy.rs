@@ -140,18 +140,8 @@ async fn taken_in(local: &LocalMember, joined: &[Member], progress: &Progress) -
 fn with_address(local: &LocalMember, mut request: Deploy) -> Result<Deploy, AdminError> {
     let state = local.state();
     request.names = names::parse(&request.names)?;
-    if !request.names.is_empty() && names::unsupported(&state).is_some() {
-        return Err(names::too_old());
-    }
     if !request.vip.is_empty() || !request.names.is_empty() {
         return Ok(request);
-    }
-    if !is_deployed(state.settings()) && !state.has_product_addresses() {
-        return Err(AdminError::new(Kind::ClusterState, "this cluster needs a virtual IP or a name")
-            .at("vip")
-            .because("its upgrade is not finished, and the older version cannot tell products its addresses")
-            .run("ha upgrade --finish")
-            .then(", or add --vip or --name"));
     }
     let vip = state.settings().vip.iter().filter_map(|address| address.parse().ok()).collect();
     Ok(Deploy { vip, names: state.settings().names(), ..request })

@@ -9,20 +9,23 @@ use crate::joining::founder;
 use anyhow::{Context, Result};
 use config::Config;
 use legacy::folder::{Data, Found};
-use license::{BatchAuth, Millis};
+use license::{BatchAuth, Millis, OLDEST_DATA_VERSION, former};
 use machine::rfc3339;
 use net::{AdminError, Kind};
 use operations::Progress;
 use proto::admin::{PromoteRequest, PromotionStakes};
 use std::path::Path;
 use std::sync::Arc;
-use store::{OLDEST_DATA_VERSION, OlderState, Store, StoreOptions};
+use store::{OlderState, Store, StoreOptions};
 
 /// The folder for a copy of the old image, beside the set-aside data.
 const SCRATCH: &str = "image.copying";
 
 const PAIR_AGAIN: &str = "run `licraft ha invite` on the converted node, then `licraft ha join ADDRESS --replace` \
                           (with `--witness` for the witness) on each other node";
+
+const JOINED_OLDER: &str = "it has joined a cluster that is too old for this version. Run `licraft ha remove` for this node \
+                            there, and then `licraft ha upgrade`, which prints the steps";
 
 /// The content of a data directory that must be converted.
 struct Older {
@@ -60,6 +63,14 @@ pub async fn at_start(config: &Config, now: Millis) -> Result<Option<Waiting>> {
             let stopped = config.data_dir.join(STOPPED).exists();
             return convert(config, now, *data, bridges, stopped).await.map(|()| None);
         }
+        // The cluster is new enough, but this node had to rebuild its data from the log.
+        Found::Data(data) if !former::is_older(&data.server.state) => Waiting {
+            writer,
+            why: "it must rebuild its data from log entries that are older than the previous release".into(),
+            hint: "if another data node works, run `licraft ha invite` there and `licraft ha join ADDRESS --replace` \
+                   here; otherwise run `licraft ha promote` here"
+                .into(),
+        },
         Found::Data(data) => Waiting {
             writer,
             why: format!(
@@ -135,18 +146,22 @@ async fn read_versioned(data_dir: &Path) -> Result<Option<Older>> {
     let store = data_dir.join(STORE);
     // A retired node has no keys, and never runs with its data again.
     let can_run = crate::identity::has_keys(data_dir) && Store::exists(&store);
-    if !can_run || Store::base_version(&store)? >= Some(OLDEST_DATA_VERSION) {
+    if !can_run {
         return Ok(None);
+    }
+    match Store::base_version(&store)? {
+        None => {}
+        Some(OLDEST_DATA_VERSION..) => return Ok(None),
+        Some(_) => {
+            let found = Found::Nothing(JOINED_OLDER);
+            return Ok(Some(Older { writer: "an older version of licraft".into(), found, bridges: Vec::new() }));
+        }
     }
     let identity = NodeIdentity::load(data_dir)?;
     let auth = identity.sealer.clone().map(|sealer| Arc::new(sealer) as Arc<dyn BatchAuth>);
     let older = Store::read_older(&store, StoreOptions { auth, ..StoreOptions::default() }).await;
     let Some(OlderState { state, index }) = older.context("opening the store")? else { return Ok(None) };
     let node_id = identity.file.node_id;
-    // A node that still copies the log has the data of an earlier day, also in a cluster that is new enough.
-    if state.member(node_id).is_none() || crate::epoch::rejoining(data_dir) {
-        return Ok(None);
-    }
     let writer = format!("an older version of licraft (data format {})", state.data_version());
     let keys = identity.sealer.clone().zip(identity.authority());
     let server = keys.map(|(sealer, ca)| legacy::Server { state, sealer, ca });

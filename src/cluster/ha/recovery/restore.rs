@@ -68,7 +68,7 @@ pub async fn stage_backup(config: &Config, now: Millis, backup: Backup) -> anyho
     let member = founder::first_member(config, &identity, now)?;
     let mark = random::u128() % u128::from(MAX_RESTORE_MARK) + 1;
     let mut state = backup.state.clone();
-    legacy::versioned::bring_up_to_date(&mut state).context("converting the data of the backup")?;
+    license::former::convert(&mut state);
     let state = state.restored(now, u64::try_from(mark)?, member.clone());
     let staged = stage(&config.data_dir, set_aside::BACKUP, &identity, &member, state, backup.manifest.index).await?;
     Ok(crate::twins::remember_origin(&staged, config, &backup.state)?)

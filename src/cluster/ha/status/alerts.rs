@@ -137,9 +137,7 @@ impl Observer<'_> {
         let here = here.into_iter().chain(lost).chain(conflict).chain(stranger).chain(copy);
         let here = here.chain(tiebreaker_alert(&facts)).chain(role_loop(&facts));
         let here = here.chain(NewAlert::standstill(state.now(), (self.replica.options().clock)()));
-        // Until an upgrade is finished, only the status and the log show them.
-        let knows_ports = state.data_version() >= AlertKind::PortUnavailable.data_version();
-        let here = here.chain(if knows_ports { closed_ports::alerts(&facts) } else { Vec::new() });
+        let here = here.chain(closed_ports::alerts(&facts));
         let observed = peers.chain(here).chain(twin).chain(failing).chain(members);
         let kept =
             state.unconfirmed_moves().chain(replaced).map(|alert| alert.key.clone()).chain(self.kept_tiebreaker(state));
@@ -186,7 +184,7 @@ fn address_lost(state: &State) -> Option<NewAlert> {
     let losses = state.role_changes().filter(|change| !change.planned && change.at >= since).count();
     let settings = state.settings();
     // The pauses of a stand-alone server are in the history too, but it has no cluster that could be degraded.
-    if losses < LOSSES || state.has_interruptions() && !is_deployed(settings) {
+    if losses < LOSSES || !is_deployed(settings) {
         return None;
     }
     let has_virtual_ip = !settings.vip.is_empty() || !is_deployed(settings);
@@ -230,7 +228,7 @@ fn changes(state: &State, wanted: &Wanted, mut lasting: impl FnMut(&AlertKey) ->
         Some(_) => !alert.is_open(state),
         None => lasting(&alert.key),
     };
-    let raise = wanted.values().flatten().filter(is_due).map(|alert| alert.command(state));
+    let raise = wanted.values().flatten().filter(is_due).map(|alert| alert.command());
     let gone = state.alerts().map(|alert| &alert.key);
     let gone = gone.filter(|key| KINDS.contains(&key.kind) && !wanted.contains_key(key) && !State::keeps_alert(key));
     raise.chain(gone.map(|key| Command::ClearAlert { key: key.clone() })).collect()
@@ -321,11 +319,10 @@ mod tests {
 
     #[test]
     fn alerts_follow_the_observations_and_new_ones_need_a_lasting_problem() {
-        for version in [10, license::DATA_VERSION] {
+        for data_version in [license::OLDEST_DATA_VERSION, license::DATA_VERSION] {
             let mut state = State::default();
             let administrator = User::new("admin".into(), Role::SystemAdministrator, license::Sealed(vec![1]), true);
-            apply(&mut state, Command::Initialize { server_uid: "00ff".into(), administrator });
-            apply(&mut state, Command::UseDataVersion { version });
+            apply(&mut state, Command::Initialize { server_uid: "00ff".into(), administrator, data_version });
             let wanted =
                 |alerts: Vec<NewAlert>| alerts.into_iter().map(|alert| (alert.key.clone(), Some(alert))).collect();
             let off = wanted(vec![conflict_alert("a", "b"), clock("w"), disk("b", 200 * MIB)]);
@@ -340,8 +337,8 @@ mod tests {
             let gone = Command::ClearAlert { key: clock("w").key };
             assert_eq!(changes(&state, &less(193), |_| false), std::slice::from_ref(&gone));
             let alert = disk("b", 100 * MIB);
-            assert!(alert.worded().message.starts_with("Less than 128 MiB are free on the data disk of b."));
-            assert_eq!(changes(&state, &less(100), |_| false), [alert.command(&state), gone]);
+            assert!(alert.values.text().message.starts_with("Less than 128 MiB are free on the data disk of b."));
+            assert_eq!(changes(&state, &less(100), |_| false), [alert.command(), gone]);
             for command in changes(&state, &BTreeMap::new(), |_| true) {
                 apply(&mut state, command);
             }
@@ -353,7 +350,12 @@ mod tests {
     fn repeated_losses_of_the_address_are_an_alert_but_planned_changes_are_not() {
         let mut state = State::default();
         let administrator = User::new("admin".into(), Role::SystemAdministrator, license::Sealed(vec![1]), true);
-        apply(&mut state, Command::Initialize { server_uid: "00ff".into(), administrator });
+        apply(
+            &mut state,
+            Command::Initialize { server_uid: "00ff".into(), administrator, data_version: license::DATA_VERSION },
+        );
+        let settings = license::Settings { vip: vec!["192.0.2.1".into()], ..state.settings().clone() };
+        apply(&mut state, Command::SetSettings { settings });
         let mut change = |term, planned| {
             apply(&mut state, Command::Resume { node_id: 1, term, cause: "test".into(), planned, gap_ms: 0 });
             address_lost(&state).map(|alert| alert.values)
@@ -374,7 +376,10 @@ mod tests {
     fn alerts_of_the_state_itself_are_not_changed() {
         let mut state = State::default();
         let administrator = User::new("admin".into(), Role::SystemAdministrator, license::Sealed(vec![1]), true);
-        apply(&mut state, Command::Initialize { server_uid: "00ff".into(), administrator });
+        apply(
+            &mut state,
+            Command::Initialize { server_uid: "00ff".into(), administrator, data_version: license::DATA_VERSION },
+        );
         let request = Request { id: None, actor: "test".into(), command: Command::PassTime };
         let stamp = Stamp { at: Millis(1), wall: Millis(Millis::DAY) };
         state.apply(stamp, &request, &mut Changes::new());

@@ -118,10 +118,7 @@ fn in_mode(mode: Mode, config: &Config, state: &State) -> Facts {
             .alerts()
             .filter(|alert| {
                 alert.key.kind == AlertKind::ProductsStranded
-                    || matches!(
-                        state.alert_values(&alert.key),
-                        Some(AlertValues::TimeStandsStill { is_long: true, .. })
-                    )
+                    || matches!(alert.values.as_deref(), Some(AlertValues::TimeStandsStill { is_long: true, .. }))
             })
             .map(|alert| alert.message.clone())
             .collect(),

@@ -4,8 +4,6 @@
 pub mod purge;
 pub mod restart;
 
-pub use store::OLDEST_DATA_VERSION;
-
 use crate::commands::commit;
 use crate::member::LocalMember;
 use crate::observation::facts::look;
@@ -105,7 +103,7 @@ pub async fn finish(local: &Arc<LocalMember>, dry_run: bool, actor: &str) -> Res
     }
     raise_version(local, &upgrade, actor).await?;
     let ledger = local.ledger();
-    let event = operation_event(&ledger.state(), actor, "the end of the upgrade");
+    let event = operation_event(actor, "the end of the upgrade");
     commit(&*ledger, actor, event).await
 }
 

@@ -5,7 +5,7 @@ use super::notices::{message, message_id};
 use super::retries::{Candidate, Lane, Retries, lane_of};
 use connectors::notice::address::{self, Audience};
 use connectors::notice::{Message, MessageAlert};
-use license::{AlertCause, AlertCauses, AlertGroup, AlertValues, AlertView, ChannelProgress, Notice, Receiver, State};
+use license::{Alert, AlertCause, AlertCauses, AlertGroup, AlertValues, ChannelProgress, Notice, Receiver, State};
 use reports::Scope;
 use std::collections::BTreeSet;
 
@@ -51,13 +51,12 @@ pub(super) fn next(state: &State, receiver: &Receiver, retries: &Retries, held: 
     let candidates = retries.candidates(&waiting, held);
     let first = candidates.iter().find(|candidate| candidate.is_due)?;
     let audience = address::audience(&receiver.url);
-    let causes =
-        AlertCauses::among(state, waiting.iter().map(|notice| state.notice_view(notice)).chain(state.alert_views()));
-    let cause = causes.of(state.notice_view(first.notice));
+    let causes = AlertCauses::among(state, waiting.iter().map(|notice| &notice.alert).chain(state.alerts()));
+    let cause = causes.of(&first.notice.alert);
     // A retry keeps its members, because a receiver recognizes it by its ID.
     let belongs = |other: &&Candidate<'_>| {
         let is_alike = (other.notice.cleared, other.failure) == (first.notice.cleared, first.failure);
-        is_alike && other.notice.seq != first.notice.seq && causes.of(state.notice_view(other.notice)) == cause
+        is_alike && other.notice.seq != first.notice.seq && causes.of(&other.notice.alert) == cause
     };
     let most = if audience == Audience::Log { 1 } else { MAX_MEMBERS };
     let mut members = Vec::from_iter(std::iter::once(first).chain(candidates.iter().filter(belongs)).take(most));
@@ -93,17 +92,17 @@ impl<'a> Members<'a> {
     }
 
     fn group_of(&self, members: &[&'a Candidate<'a>]) -> AlertGroup<'a> {
-        AlertGroup::new(self.cause.clone(), members.iter().map(|one| self.state.notice_view(one.notice)).collect())
+        AlertGroup::new(self.cause.clone(), members.iter().map(|one| &one.notice.alert).collect())
     }
 
-    fn is_related(&self, view: &AlertView<'_>) -> bool {
+    fn is_related(&self, alert: &Alert) -> bool {
         let is_shared = !matches!(self.cause, AlertCause::Single(_));
-        is_shared && self.receiver.wants(view) && self.causes.of(*view) == self.cause
+        is_shared && self.receiver.wants(alert) && self.causes.of(alert) == self.cause
     }
 
     /// The open alerts with this cause, and the message that raises them.
     fn still_open(&self) -> Option<(AlertGroup<'a>, Message)> {
-        let open = Vec::from_iter(self.state.alert_views().filter(|view| self.is_related(view)));
+        let open = Vec::from_iter(self.state.alerts().filter(|alert| self.is_related(alert)));
         if open.is_empty() {
             return None;
         }
@@ -124,7 +123,7 @@ impl<'a> Members<'a> {
         // An alert that is sent again has become worse.
         let are_new = self.members.iter().all(|one| !one.notice.cleared && one.notice.at == one.notice.alert.raised);
         let is_known =
-            is_for_people && are_new && was_told(self.state, self.receiver, &group, |view| self.is_related(view));
+            is_for_people && are_new && was_told(self.state, self.receiver, &group, |alert| self.is_related(alert));
         Draft { message, settled: self.members.clone(), needless: is_known.then_some("the cause was reported before") }
     }
 
@@ -144,7 +143,7 @@ impl<'a> Members<'a> {
         // The rest of the cause needs an incident before this one ends, unless it has one or is about to get one.
         let pending = BTreeSet::from_iter(waiting.iter().map(|notice| &notice.alert.key));
         if let Some((rest, mut message)) = self.still_open()
-            && !rest.members.iter().any(|view| incidents.has(&view.key) || pending.contains(&view.key))
+            && !rest.members.iter().any(|alert| incidents.has(&alert.key) || pending.contains(&alert.key))
         {
             incidents.trigger(&rest.lead().key);
             message.id += "-open";
@@ -161,18 +160,13 @@ impl<'a> Members<'a> {
 }
 
 /// Whether a channel has received a related alert of the same kind and severity that nobody has acknowledged yet.
-fn was_told(
-    state: &State,
-    receiver: &Receiver,
-    group: &AlertGroup<'_>,
-    is_related: impl Fn(&AlertView<'_>) -> bool,
-) -> bool {
+fn was_told(state: &State, receiver: &Receiver, group: &AlertGroup<'_>, is_related: impl Fn(&Alert) -> bool) -> bool {
     let is_alike = |notice: &&Notice| {
         let alert = &notice.alert;
         let is_open =
             state.alert(&alert.key).is_some_and(|open| open.raised == alert.raised && open.acknowledged.is_none());
-        let covers = |new: &AlertView<'_>| new.key.kind == alert.key.kind && new.severity <= alert.severity;
-        !notice.cleared && is_open && group.members.iter().all(covers) && is_related(&state.notice_view(notice))
+        let covers = |new: &&Alert| new.key.kind == alert.key.kind && new.severity <= alert.severity;
+        !notice.cleared && is_open && group.members.iter().all(covers) && is_related(&notice.alert)
     };
     let has_arrived = |notice: &Notice| {
         let id = message_id(state, &notice_id(notice));
@@ -192,7 +186,7 @@ fn notice_id(notice: &Notice) -> String {
 
 /// The message of a notice that is not in the state.
 pub(super) fn of_own_notice(state: &State, notice: &Notice) -> Message {
-    let group = AlertGroup::new(AlertCause::Single(notice.alert.key.clone()), vec![(&notice.alert).into()]);
+    let group = AlertGroup::new(AlertCause::Single(notice.alert.key.clone()), vec![&notice.alert]);
     of_group(state, notice, &group)
 }
 
@@ -215,12 +209,12 @@ fn of_group(state: &State, first: &Notice, group: &AlertGroup<'_>) -> Message {
         let is_summary = shown.message != lead.message;
         ("alert.raised", if is_summary { shown.message + &vendor.unwrap_or_default() } else { about }, text)
     };
-    let alert = |view: &AlertView<'_>| MessageAlert {
-        kind: view.key.kind.to_string(),
-        source: view.key.source.clone(),
-        severity: view.severity.as_str(),
-        message: view.message.clone(),
-        values: view.values.map(AlertValues::json),
+    let alert = |alert: &&Alert| MessageAlert {
+        kind: alert.key.kind.to_string(),
+        source: alert.key.source.clone(),
+        severity: alert.severity.as_str(),
+        message: alert.message.clone(),
+        values: alert.values.as_deref().map(AlertValues::json),
     };
     Message {
         severity: group.severity().as_str(),

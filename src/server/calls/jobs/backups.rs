@@ -95,7 +95,7 @@ impl Service {
         };
         let keep = usize::try_from(number(settings, "backup-keep"))?;
         tokio::task::spawn_blocking(move || daily.save(keep, |file| backup.write(&passphrase, file))).await??;
-        let event = saved.command(Severity::Informational, &self.state());
+        let event = saved.command(Severity::Informational);
         Ok(self.upkeep(event).await?)
     }
 }

@@ -30,7 +30,6 @@ impl Service {
         let mut alerts = of_accounts(&state, now, decoded);
         alerts.extend(self.expiry_alerts(&state, now));
         alerts.extend(state.all_tokens().filter_map(|token| tokens::rejection_alert(&state, token, now)));
-        alerts.retain(|alert| alert.key.kind.data_version() <= state.data_version());
         // A script may create many tokens. They must not crowd out the rest.
         let is_of_token =
             |alert: &NewAlert| matches!(alert.key.kind, AlertKind::TokenExpiring | AlertKind::TokenRejected);

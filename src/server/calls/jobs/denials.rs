@@ -9,10 +9,6 @@ use license::{
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// From this data format version on, no node raises the alert for an allow or deny rule. Before it, the alert would come
-/// and go with each change of the active node.
-const QUIET_RULES_VERSION: u64 = 10;
-
 /// The causes of one alert: for a pool, or for all unknown tags of a virtual account.
 #[derive(Default)]
 struct Causes<'a> {
@@ -30,12 +26,10 @@ impl Service {
             {
                 tracing::info!(%error, "unmet demand could not be updated; it is tried again");
             }
-            if self.state().has_allocation() {
-                let wanted = wanted(&self.state(), now);
-                self.keep_alerts(AlertKind::LicensesDenied, wanted).await;
-                let bypasses = super::bypasses::wanted(&self.state(), now);
-                self.keep_alerts(AlertKind::RuleBypassed, bypasses).await;
-            }
+            let wanted = wanted(&self.state(), now);
+            self.keep_alerts(AlertKind::LicensesDenied, wanted).await;
+            let bypasses = super::bypasses::wanted(&self.state(), now);
+            self.keep_alerts(AlertKind::RuleBypassed, bypasses).await;
         }
     }
 }
@@ -43,7 +37,7 @@ impl Service {
 pub fn wanted(state: &State, now: Millis) -> Vec<NewAlert> {
     let mut causes = BTreeMap::<_, Causes<'_>>::new();
     // An allow or deny rule that denies a request does what its administrator wants.
-    let is_quiet = state.data_version() >= QUIET_RULES_VERSION;
+    let is_quiet = state.is_upgraded();
     let is_intended =
         |demand: &UnmetDemand| is_quiet && matches!(demand.reason, Denial::ByRule | Denial::BorrowingByRule);
     for demand in state.all_unmet_demands().filter(|demand| !is_intended(demand)) {

@@ -18,10 +18,6 @@ impl Service {
     async fn try_to_move_logins(&self) -> Result<(), AdminError> {
         let _lock = self.changing_settings.lock().await;
         let state = self.state();
-        // The first data version has no secret settings.
-        if state.data_version() < 2 {
-            return Ok(());
-        }
         let sealer = self.need_sealer()?;
         let mut settings = state.settings().clone();
         let urls = Vec::from_iter(state.vendors().map(|vendor| vendor.url).chain([&*state.settings().central_url]));
@@ -32,7 +28,7 @@ impl Service {
         let is_used = |key: &str| urls.iter().any(|url| login::central_key(url) == key);
         settings.secrets.retain(|key, _| !login::is_central_key(key) || is_used(key));
         // Until the upgrade is finished, a node of release 0.7 may become active, which reads only the URL.
-        let is_upgraded = state.data_version() >= 12;
+        let is_upgraded = state.is_upgraded();
         if is_upgraded {
             settings.central_url = login::removed(&settings.central_url);
         }
@@ -47,6 +43,7 @@ impl Service {
                     root: vendor.root.to_owned(),
                     url: login::removed(vendor.url),
                     adopted: Vec::new(),
+                    root_hash: None,
                 };
                 self.upkeep(command).await?;
             }

@@ -67,7 +67,7 @@ impl Service {
         let commands: Vec<_> = {
             let (state, keys) = (self.state(), wanted.iter().map(|alert| &alert.key).collect::<BTreeSet<_>>());
             let over = state.alerts().filter(|alert| alert.key.kind == kind && !keys.contains(&alert.key));
-            let new = wanted.iter().filter(|alert| !alert.is_open(&state)).map(|alert| alert.command(&state));
+            let new = wanted.iter().filter(|alert| !alert.is_open(&state)).map(|alert| alert.command());
             over.map(|alert| Command::ClearAlert { key: alert.key.clone() }).chain(new).collect()
         };
         for command in commands {

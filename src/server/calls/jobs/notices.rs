@@ -9,8 +9,8 @@ use crate::settings::{number, value};
 use connectors::notice::{Backoff, Message, Pause, Target};
 use connectors::outgoing::explain;
 use license::{
-    AlertKind, AlertValues, ChannelProgress, Command, CommandOptions, DeliveryAttempt, Millis, NewAlert, Notice,
-    Receiver, Sent, Severity, State, Text,
+    AlertKind, AlertValues, ChannelProgress, Command, DeliveryAttempt, Millis, NewAlert, Notice, Receiver, Sent,
+    Severity, State, Text,
 };
 use listing::Lists;
 use net::AdminError;
@@ -154,7 +154,7 @@ impl Service {
             };
             let newest = state.waiting(&receiver).last().map_or(oldest, |notice| notice.seq);
             retries.keep_from(oldest);
-            let is_stored = state.has_channel_progress();
+            let is_stored = state.is_upgraded();
             let held = self.pauses.held_alerts(&receiver);
             let failures = retries.clone();
             let find = move || (alert_notices::next(&state, &receiver, &failures, held), receiver);
@@ -246,8 +246,8 @@ impl Service {
         sent: Sent,
         progress: Option<&ChannelProgress>,
     ) -> Result<(), AdminError> {
-        let options = CommandOptions { progress: progress.cloned().map(Box::new), ..CommandOptions::default() };
-        let command = self.state().command_with(Command::NoteDelivery { delivery: delivery.clone(), sent }, options);
+        let progress = progress.cloned().map(Box::new);
+        let command = Command::NoteDelivery { delivery: delivery.clone(), sent, progress };
         self.upkeep(command).await
     }
 

@@ -4,7 +4,7 @@ use super::{gone, page};
 use crate::Permit;
 use crate::service::{Call, Service};
 use crate::view::{View, vendor_name};
-use license::{Action, AlertGroup, AlertKey, AlertView, Command, Place, State};
+use license::{Action, AlertGroup, AlertKey, Command, Place, State};
 use net::{AdminError, Kind};
 use proto::admin::*;
 use proto::time;
@@ -26,7 +26,7 @@ impl proto::calls::Alerts for Service {
             let mut alerts =
                 Vec::from_iter(groups.iter().flat_map(|group| group.members.iter().map(move |one| (*one, group))));
             alerts.sort_by_key(|(a, _)| {
-                (a.acknowledged.is_some(), Reverse(a.severity), a.due.is_none(), a.due, a.raised, &a.alert.key)
+                (a.acknowledged.is_some(), Reverse(a.severity), a.due.is_none(), a.due, a.raised, &a.key)
             });
             let row = |(alert, group)| open_message(&scope, alert, group);
             let (alerts, total) = super::page_of(alerts, row, &asked)?;
@@ -40,7 +40,7 @@ impl proto::calls::Alerts for Service {
         let state = self.state();
         let seen = seen(call.view(&state), std::mem::take(&mut asked.account))?;
         let mut cleared: Vec<_> =
-            state.past_alerts(asked.after.unwrap_or(0)).filter(|past| seen(state.cleared_view(past))).collect();
+            state.past_alerts(asked.after.unwrap_or(0)).filter(|past| seen(&past.alert)).collect();
         if asked.after.is_none() {
             cleared.reverse();
         }
@@ -48,7 +48,7 @@ impl proto::calls::Alerts for Service {
             number: Some(past.seq),
             cleared: time(past.cleared),
             cleared_by: Some(past.cleared_by.clone()),
-            ..message(&state, state.cleared_view(past))
+            ..message(&state, &past.alert)
         });
         let (alerts, total) = page(cleared, &asked)?;
         Ok(ListAlertsReply { alerts, total })
@@ -78,16 +78,16 @@ impl proto::calls::Alerts for Service {
             }
         }
         let state = self.state();
-        let alert = state.alert_views().find(|alert| is_named(alert, &asked)).ok_or_else(|| gone("alert"))?;
+        let alert = state.alerts().find(|alert| is_named(alert, &asked)).ok_or_else(|| gone("alert"))?;
         Ok(message(&state, alert))
     }
 }
 
 /// Checks which alerts the caller sees: those of the named account, or all.
-fn seen(view: View<'_>, account: String) -> Result<impl Fn(AlertView<'_>) -> bool, AdminError> {
+fn seen(view: View<'_>, account: String) -> Result<impl Fn(&license::Alert) -> bool, AdminError> {
     let account = view.account_or_server(&account)?.map(|account| account.id);
-    Ok(move |alert: AlertView<'_>| {
-        (account.is_none() || alert.account == account) && view.caller.rights.sees_view(alert, view.state)
+    Ok(move |alert: &license::Alert| {
+        (account.is_none() || alert.account == account) && view.caller.rights.sees_alert(alert, view.state)
     })
 }
 
@@ -95,9 +95,9 @@ fn seen(view: View<'_>, account: String) -> Result<impl Fn(AlertView<'_>) -> boo
 fn groups<'a>(
     state: &'a State,
     own: Option<&'a license::Alert>,
-    seen: impl Fn(AlertView<'_>) -> bool,
+    seen: impl Fn(&license::Alert) -> bool,
 ) -> Vec<AlertGroup<'a>> {
-    let own = own.map(AlertView::from).filter(|alert| seen(*alert));
+    let own = own.filter(|alert| seen(alert));
     let own = own.map(|alert| AlertGroup::new(license::AlertCause::Single(alert.key.clone()), vec![alert]));
     own.into_iter().chain(state.alert_groups(seen)).collect()
 }
@@ -105,8 +105,8 @@ fn groups<'a>(
 /// The unacknowledged alerts for which the named one stands, as far as the caller may acknowledge them.
 fn related(view: View<'_>, asked: &AlertRef) -> Result<Vec<(Permit, AlertKey)>, AdminError> {
     let groups = view.state.alert_groups(seen(view, String::new())?);
-    let members = groups.iter().filter(|group| is_named(&group.lead(), asked)).flat_map(|group| &group.members[1..]);
-    let permitted = |alert: &AlertView<'_>| {
+    let members = groups.iter().filter(|group| is_named(group.lead(), asked)).flat_map(|group| &group.members[1..]);
+    let permitted = |alert: &&license::Alert| {
         let permit = view.permit(Action::AcknowledgeAlerts, alert.account.map_or(Place::Server, Place::Account));
         Some((permit.ok()?, alert.key.clone()))
     };
@@ -117,9 +117,9 @@ fn is_named(alert: &license::Alert, AlertRef { kind, source, .. }: &AlertRef) ->
     alert.key.kind.as_str() == kind && alert.key.source == *source
 }
 
-fn open_message(scope: &Scope<'_>, alert: AlertView<'_>, group: &AlertGroup<'_>) -> Alert {
-    let mut row = Alert { action: scope.alert_action(&alert), ..message(scope.state, alert) };
-    let lead = &group.lead().alert.key;
+fn open_message(scope: &Scope<'_>, alert: &license::Alert, group: &AlertGroup<'_>) -> Alert {
+    let mut row = Alert { action: scope.alert_action(alert), ..message(scope.state, alert) };
+    let lead = &group.lead().key;
     if alert.key != *lead {
         row.belongs_to =
             Some(AlertRef { kind: lead.kind.to_string(), source: lead.source.clone(), with_related: false });
@@ -137,7 +137,7 @@ fn open_message(scope: &Scope<'_>, alert: AlertView<'_>, group: &AlertGroup<'_>)
     row
 }
 
-fn message(state: &State, alert: AlertView<'_>) -> Alert {
+fn message(state: &State, alert: &license::Alert) -> Alert {
     let seen = alert.acknowledged.as_ref();
     Alert {
         kind: alert.key.kind.to_string(),
@@ -156,7 +156,7 @@ fn message(state: &State, alert: AlertView<'_>) -> Alert {
         acknowledged_at: time(seen.map(|seen| seen.at)),
         acknowledged_by: seen.map(|seen| seen.by.clone()),
         account: alert.account.and_then(|id| state.account(id)).map(|account| account.name.clone()),
-        values: alert.values.and_then(|values| proto::values(values.json())),
+        values: alert.values.as_ref().and_then(|values| proto::values(values.json())),
         cause: None,
         belongs_to: None,
     }

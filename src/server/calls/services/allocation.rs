@@ -148,7 +148,6 @@ fn rule_command(view: View<'_>, request: &SetAllocationRuleRequest) -> Result<(P
 /// The rule that a request would save or remove.
 pub(super) fn check(view: View<'_>, request: &SetAllocationRuleRequest) -> Result<SeatRule, AdminError> {
     let (_, rule) = RuleRequest::read(view, request)?;
-    view.state.knows(&rule.command())?;
     let (after, refusals) = view.state.rehearse([rule.command()]);
     if let Some(refusal) = refusals.into_iter().flatten().next() {
         return Err(match view.state.license(rule.license) {

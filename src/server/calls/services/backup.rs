@@ -91,7 +91,7 @@ async fn note(service: &Service, call: &Call, permit: &Permit, Backup { manifest
             node: Text::new(&manifest.node),
             keys: crate::jobs::keys_id(state),
         };
-        let event = saved.command(Severity::Informational, &service.state());
+        let event = saved.command(Severity::Informational);
         if let Err(error) = service.step(call, permit, event).await {
             tracing::warn!(%error, "the event log does not have it that a backup was saved");
         }

@@ -75,7 +75,7 @@ impl Service {
 
     /// When the cluster CA expires, once products depend on it. Nodes renew the certificates below it themselves.
     fn cluster_trust_expiry(&self, state: &State) -> Option<Millis> {
-        if !state.has_cluster_trust() || state.accounts().all(|account| account.root().is_none()) {
+        if state.accounts().all(|account| account.root().is_none()) {
             return None;
         }
         not_after(self.own_authority()?.cert_der()).ok()
@@ -86,26 +86,16 @@ impl Service {
         let certificate = state.server_certificate();
         let set = state.settings().host_common_name.clone();
         let asked = if asked.is_empty() { set.clone() } else { asked };
-        // Nodes certify a new name themselves, so products do not wait for central.
-        let wanted = if state.has_cluster_trust() { None } else { certificate.wanted.as_ref() };
-        let pending = wanted.map(|wanted| PendingCertificate {
-            common_name: wanted.names.common_name.clone(),
-            names: wanted.names.hosts.clone(),
-            since: time(wanted.since),
-        });
         // After its expiry, the product port has a certificate from the cluster CA.
         let current = certificate.current.as_ref().filter(|current| state.time(self.now()) < current.not_after);
-        let names = match current {
-            Some(current) if !state.has_cluster_trust() => Some(current.names.clone()),
-            _ => state.server_names(),
-        };
-        let (common_name, names) = names.map(|names| (names.common_name, names.hosts)).unwrap_or_default();
+        let (common_name, names) =
+            state.server_names().map(|names| (names.common_name, names.hosts)).unwrap_or_default();
         ServerCertificates {
             common_name,
             names,
             signed_by: if current.is_some() { CertificateSigner::Central } else { CertificateSigner::ClusterCa }.into(),
             expires: time(current.map(|current| current.not_after).or_else(|| self.cluster_trust_expiry(state))),
-            pending,
+            pending: None,
             browsers: state.browser_certificate().map(|certificate| message(state, certificate)),
             keys_replaced: time(state.sealing().map(|sealing| sealing.since)),
             keys_pending: state.meta().new_keys,

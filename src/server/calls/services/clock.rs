@@ -19,7 +19,7 @@ impl proto::calls::Clock for Service {
         let (call, asked) = Call::split(request)?;
         let time = asked.time.as_ref().and_then(millis).unwrap_or_default();
         let state = self.state();
-        if !state.has_confirmed_time() && NewAlert::standstill(state.now(), self.now()).is_some() {
+        if !state.is_upgraded() && NewAlert::standstill(state.now(), self.now()).is_some() {
             return Err(AdminError::new(Kind::State, "the cluster's time cannot be set back during an upgrade")
                 .run("ha upgrade --finish"));
         }

@@ -119,7 +119,7 @@ impl proto::calls::Cluster for Service {
         let (name, _) = member(&request)?;
         let (call, asked) = Call::split(request)?;
         let permit = call.permit(Action::Look, &self.state())?;
-        let event = operations::operation_event(&self.state(), &call.caller.actor, &a_stop_of(&name, asked.all));
+        let event = operations::operation_event(&call.caller.actor, &a_stop_of(&name, asked.all));
         self.step(&call, &permit, event).await.map(drop)
     }
 

@@ -105,13 +105,13 @@ fn role_changes(state: &State) -> Vec<Value> {
 }
 
 fn alerts(state: &State) -> Vec<Value> {
-    let alert = |a: license::AlertView<'_>| {
+    let alert = |a: &license::Alert| {
         json!({
             "kind": a.key.kind.title(), "source": a.key.source, "raised": rfc3339(a.raised),
             "message": a.masked_message(), "acknowledged": a.acknowledged.as_ref().map(|by| json!({ "at": by.at }))
         })
     };
-    state.alert_views().map(alert).collect()
+    state.alerts().map(alert).collect()
 }
 
 /// Only events of the server itself, because other events belong to the customers.

@@ -1,7 +1,7 @@
 //! Erases a product user from past records.
 
 use crate::service::{Call, Service};
-use license::{Action, Command, CommandOptions, ERASED_PER_COMMAND, Trace};
+use license::{Action, Command, ERASED_PER_COMMAND, Trace};
 use net::AdminError;
 use proto::admin::{EraseUserReply, EraseUserRequest, NamedRows};
 use std::collections::BTreeMap;
@@ -14,15 +14,17 @@ impl proto::calls::Privacy for Service {
         let state = self.state();
         let permit = call.permit(Action::ManageSettings, &state)?;
         let user = input::typed::trim(&request.user).to_owned();
-        let command = |records, is_continued| Command::EraseUser { user: user.clone(), records, is_continued };
-        state.knows(&command(Vec::new(), false))?;
         let wanted = user.clone();
         let (call, traces) = self.aside(call, move |view| Ok(view.state.user_traces(&wanted)?)).await?;
         if !request.dry_run {
-            let options = CommandOptions { erased_hosts: traces.hosts.clone(), ..CommandOptions::default() };
             // After a failure, a repeated call finds the records that are left.
             for (number, records) in traces.records.chunks(ERASED_PER_COMMAND).enumerate() {
-                let command = state.command_with(command(records.to_vec(), number > 0), options.clone());
+                let command = Command::EraseUser {
+                    user: user.clone(),
+                    records: records.to_vec(),
+                    is_continued: number > 0,
+                    hosts: traces.hosts.clone(),
+                };
                 self.step(&call, &permit, command).await?;
             }
         }

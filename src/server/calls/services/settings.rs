@@ -169,10 +169,6 @@ impl Service {
             let most = license::MAX_LONG_SECRET / 1024;
             return Err(AdminError::new(Kind::Invalid, format!("a secret or a token can have at most {most} KiB")));
         }
-        if sealed.0.len() > license::MAX_BLOB && !self.state().has_long_secrets() {
-            let why = "such a long secret or token can be stored only when the upgrade is finished";
-            return Err(AdminError::new(Kind::State, why).run("ha upgrade --finish"));
-        }
         Ok(Some(sealed))
     }
 

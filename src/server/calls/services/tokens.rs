@@ -7,8 +7,8 @@ use crate::view::{View, account_name, vendor_name};
 use agent::ConnectionString;
 use agent::message::{PATHS, pins};
 use license::{
-    Access, Account, Action, Command, CommandOptions, Place, Reason, State, TOKEN_DAYS, TOKEN_USES, TokenId,
-    VirtualAccount, VirtualAccountId,
+    Access, Account, Action, Command, Place, Reason, State, TOKEN_DAYS, TOKEN_USES, TokenId, VirtualAccount,
+    VirtualAccountId,
 };
 use net::{AdminError, Kind};
 use pki::seal::Sealer;
@@ -40,15 +40,12 @@ impl proto::calls::Tokens for Service {
                 max_uses: asked.max_uses.unwrap_or(TOKEN_USES),
                 export_controlled: asked.export_controlled,
                 replaces: Some(asked.replaces).filter(|sn| !sn.is_empty()),
-            };
-            let options = CommandOptions {
                 is_for_jobs: asked.ephemeral,
                 never_expires: asked.no_expiry,
                 user: asked.user,
                 group: if asked.group.is_empty() { None } else { Some(view.group(va, &asked.group)?.id) },
-                ..CommandOptions::default()
             };
-            Ok((permit, view.state.command_with(command, options)))
+            Ok((permit, command))
         };
         let id = self.change(&call, command).await?;
         // From the record, so that a repeated call has the first token.

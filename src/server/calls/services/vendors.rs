@@ -7,7 +7,7 @@ use crate::view::{id, missing};
 use connectors::login;
 use documents::VendorString;
 use input::shell::word;
-use license::{Account, AccountId, Action, Command, CommandOptions, State, VendorId};
+use license::{Account, AccountId, Action, Command, State, VendorId};
 use net::{AdminError, Kind};
 use proto::admin::{AddVendorRequest, ChangeVendorRequest, ListVendorsReply, ListVendorsRequest, Vendor, VendorRef};
 use tonic::Request;
@@ -43,17 +43,21 @@ impl proto::calls::Vendors for Service {
             self.step(&call, &permit, root.arrival(&state, known, &url)).await?;
             return repeated(self.vendor(known.id.0)?, name, &url, request.share_demand);
         }
-        let is_shared_by_default = !state.has_privacy_choices();
-        let sharing = changed_sharing(&state, is_shared_by_default, request.share_demand)?;
         self.name_first_vendor(&call, &permit).await?;
         let name = if name.is_empty() { free_name(&state, &root) } else { name.to_owned() };
-        let command = Command::SetVendor { vendor: None, name, root: root.pem(), url, adopted: adopted(&state, &root) };
-        let command = match sharing {
-            Some(is_shared) => {
-                let vendor = VendorId(self.step(&call, &permit, command).await?);
-                Command::ShareDemand { vendor, is_shared }
-            }
-            None => command,
+        let command = Command::SetVendor {
+            vendor: None,
+            name,
+            root: root.pem(),
+            url,
+            adopted: adopted(&state, &root),
+            root_hash: None,
+        };
+        let command = if request.share_demand == Some(true) {
+            let vendor = VendorId(self.step(&call, &permit, command).await?);
+            Command::ShareDemand { vendor, is_shared: true }
+        } else {
+            command
         };
         self.vendor(Service::change(self, &call, |_| Ok((permit, command))).await?)
     }
@@ -84,7 +88,7 @@ impl proto::calls::Vendors for Service {
             Some(pem) => read_root(pem.as_bytes())?.pem(),
             None => vendor.root.to_owned(),
         };
-        let sharing = changed_sharing(&state, state.shares_demand(vendor.id), request.share_demand)?;
+        let sharing = request.share_demand.filter(|is_shared| *is_shared != state.shares_demand(vendor.id));
         if !request.force {
             self.check_dependents(&state, vendor, &root, &url).await?;
         }
@@ -92,7 +96,8 @@ impl proto::calls::Vendors for Service {
             self.step(&call, &permit, Command::SetSettings { settings }).await?;
         }
         let has_other_changes = name != vendor.name || root != vendor.root || url != vendor.url;
-        let mut command = Command::SetVendor { vendor: Some(vendor.id), name, root, url, adopted: Vec::new() };
+        let mut command =
+            Command::SetVendor { vendor: Some(vendor.id), name, root, url, adopted: Vec::new(), root_hash: None };
         // The sharing comes last, so that a refused name or URL leaves it unchanged.
         if let Some(is_shared) = sharing {
             if has_other_changes {
@@ -120,19 +125,17 @@ impl Service {
         if let Some(known) = with_root_hash(&state, &hash) {
             return Ok(known.id);
         }
-        if !state.has_values() {
-            return Err(AdminError::new(
-                Kind::State,
-                "this invitation works offline only after the upgrade is finished",
-            )
-            .run("ha upgrade --finish"));
-        }
         self.name_first_vendor(call, &permit).await?;
         let name = VendorRoot::provisional_name(&hash);
-        let command =
-            Command::SetVendor { vendor: None, name, root: String::new(), url: String::new(), adopted: Vec::new() };
-        let options = CommandOptions { root_hash: Some(hash), ..CommandOptions::default() };
-        Ok(VendorId(self.step(call, &permit, state.command_with(command, options)).await?))
+        let command = Command::SetVendor {
+            vendor: None,
+            name,
+            root: String::new(),
+            url: String::new(),
+            adopted: Vec::new(),
+            root_hash: Some(hash),
+        };
+        Ok(VendorId(self.step(call, &permit, command).await?))
     }
 
     /// Beside a second vendor, lists show the first one's name, and the state cannot read it from the certificate.
@@ -145,6 +148,7 @@ impl Service {
             root: first.root.to_owned(),
             url: first.url.to_owned(),
             adopted: Vec::new(),
+            root_hash: None,
         };
         self.step(call, permit, naming).await.map(drop)
     }
@@ -211,18 +215,6 @@ pub(super) fn read_root(file: &[u8]) -> Result<VendorRoot, AdminError> {
 pub(super) fn checked_url(text: &str) -> Result<String, AdminError> {
     let checked = crate::settings::CENTRAL_URL.checked(input::typed::trim(text));
     checked.map_err(|why| AdminError::new(Kind::Invalid, "this is not a central URL").because(why).at("url"))
-}
-
-/// The `requested` choice whether to share the demand, if it differs from the `current` one.
-fn changed_sharing(state: &State, current: bool, requested: Option<bool>) -> Result<Option<bool>, AdminError> {
-    if requested.is_none_or(|requested| requested == current) {
-        return Ok(None);
-    }
-    if !state.has_privacy_choices() {
-        let why = "demand is shared with every vendor until the upgrade is finished";
-        return Err(AdminError::new(Kind::State, why).at("share_demand").run("ha upgrade --finish"));
-    }
-    Ok(requested)
 }
 
 /// The outcome of adding a vendor that is already there.

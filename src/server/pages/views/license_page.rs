@@ -161,7 +161,7 @@ impl LicensePage {
             calculations: vas.iter().filter_map(|(_, va)| Calculation::of(state, va, license, &loans)).collect(),
             history: activity::recent(&all, |entry| {
                 let is_about = entry.concerns.contains(&Subject::License(license.id)) || sources.contains(entry.source);
-                is_about && !(entry.name == "license-refused" && state.has_denial_records())
+                is_about && entry.name != "license-refused"
             }),
             shell,
         })

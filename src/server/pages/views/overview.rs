@@ -132,7 +132,7 @@ fn to_do(mut scope: Scope<'_>, viewer: &Viewer, is_stated: impl Fn(&AlertGroup<'
     let everything = viewer.everything(state);
     (scope.place, scope.vas) = (everything.place, everything.vas);
     let alerts = groups.take(SHOWN).map(|group| {
-        let key = &group.lead().alert.key;
+        let key = &group.lead().key;
         let text = scope.group_text(&group);
         let details = group.details();
         let details = details.iter().take(SHOWN).map(|(source, line)| (*source, line.as_str()));

@@ -52,11 +52,9 @@ struct SecurityPage {
     shortest: u64,
 }
 
-/// The next host common name: the one in the request to central, or before that request, the one in the settings.
+/// The host common name in the settings, if the certificate does not have it yet.
 pub fn pending(certificate: &ServerCertificates) -> Option<String> {
-    let asked = certificate.pending.as_ref().map(|pending| &pending.common_name);
-    let set = Some(&certificate.host_common_name).filter(|set| !set.is_empty() && **set != certificate.common_name);
-    asked.or(set).cloned()
+    Some(&certificate.host_common_name).filter(|set| !set.is_empty() && **set != certificate.common_name).cloned()
 }
 
 async fn page_of(

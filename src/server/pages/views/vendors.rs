@@ -51,14 +51,12 @@ fn offline_field() -> Field {
     field("offline", "Air-gapped: exchange files instead of connecting to central").kind("checkbox")
 }
 
-/// `None` until the upgrade that brings this choice is finished.
-fn sharing_field(state: &State, is_shared: bool) -> Option<Field> {
-    let checkbox = field(SHARE_DEMAND, "Share demand with this vendor")
+fn sharing_field(is_shared: bool) -> Field {
+    field(SHARE_DEMAND, "Share demand with this vendor")
         .kind("checkbox")
         .value(if is_shared { "yes" } else { "" })
         .about("share_demand")
-        .hint("The vendor sees denials, waits and your purchase advice for each license, but no users or hosts.");
-    state.has_privacy_choices().then_some(checkbox)
+        .hint("The vendor sees denials, waits and your purchase advice for each license, but no users or hosts.")
 }
 
 pub fn is_forced(form: &Form) -> bool {
@@ -105,7 +103,7 @@ async fn list(app: &App, viewer: &Viewer, entered: Entered) -> Answer {
     };
     let table = Table::small(COLUMNS, all(app, viewer).await?.into_iter().map(row)).empty("No vendors yet.");
     let name = field("name", "Name").hint("Leave empty to use the name in the vendor string.");
-    let fields = [string_field().required(), name, offline_field()].into_iter().chain(sharing_field(&state, false));
+    let fields = [string_field().required(), name, offline_field(), sharing_field(false)];
     let form = Fields::new("Add a vendor without an invitation", HREF, "Add vendor", fields).folded(true);
     let shell = frame(&state, viewer, HREF, "Vendors").entered(entered).verbs(connect_button(&state, viewer));
     Ok(shell.table(table).form(may_change.then_some(form)).page())
@@ -149,7 +147,7 @@ fn fields(state: &State, vendor: &Vendor) -> Vec<Field> {
             .hint("Only if the vendor has replaced its root."),
     ];
     fields.extend(has_login.then(|| field(REMOVE_LOGIN, "Remove: Central login").kind("checkbox")));
-    fields.extend(sharing_field(state, vendor.shares_demand));
+    fields.push(sharing_field(vendor.shares_demand));
     fields
 }
 
@@ -178,7 +176,7 @@ async fn change(Of(app): Of<Arc<App>>, Path(id): Path<u64>, Posted { viewer, mut
             root: (!root.is_empty()).then_some(root),
             force: is_forced(&form),
             login: (!login.is_empty() || !form.text(REMOVE_LOGIN).is_empty()).then_some(login),
-            share_demand: state.has_privacy_choices().then(|| form.text(SHARE_DEMAND) == "yes"),
+            share_demand: Some(form.text(SHARE_DEMAND) == "yes"),
         };
         Vendors::change(&app.context.service, viewer.request(&form, request)).await
     };

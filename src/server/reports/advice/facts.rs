@@ -98,13 +98,10 @@ impl Advice<'_> {
     /// Whether denials have been recorded for too short a time to say that nothing is missing.
     pub(super) fn lacks_history(&self) -> bool {
         let is_new = |start: Millis| self.now < start.plus(Requirement::RENEWAL_DAYS as u64 * Millis::DAY);
-        self.awaits_history || self.recent_history_start().is_some_and(is_new)
+        self.recent_history_start().is_some_and(is_new)
     }
 
     pub(super) fn history_fact(&self) -> Option<String> {
-        if self.awaits_history {
-            return Some("the history of denials and waits begins when the upgrade is finished".to_owned());
-        }
         Some(format!("the history of denials and waits began on {}", self.recent_history_start()?.day()))
     }
 

@@ -30,8 +30,14 @@ impl Upstream {
         let Some(vendor) = state.vendor(self.vendor).filter(|vendor| vendor.url == url) else { return Ok(()) };
         let name = if vendor.name == Vendor::UNNAMED { self.root.vendor_name() } else { vendor.name.to_owned() };
         let root = vendor.root.to_owned();
-        let command =
-            Command::SetVendor { vendor: Some(vendor.id), name, root, url: location.url, adopted: Vec::new() };
+        let command = Command::SetVendor {
+            vendor: Some(vendor.id),
+            name,
+            root,
+            url: location.url,
+            adopted: Vec::new(),
+            root_hash: None,
+        };
         self.commit(CENTRAL, command).await.map(drop)
     }
 }

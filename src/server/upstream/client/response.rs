@@ -4,12 +4,11 @@ use super::{Result, Upstream, UpstreamError, status};
 use crate::later_changes::{self, LaterChange};
 use crate::vendor_root::VendorRoot;
 use documents::{
-    Attestation, Der, Digest, DocumentError, LicenseTerms, Owner, RegistrationResponse, Response, SyncResponse,
-    Unverified, Verified,
+    Attestation, Der, Digest, DocumentError, Owner, RegistrationResponse, Response, SyncResponse, Unverified, Verified,
 };
 use license::{
-    Account, AccountId, AccountKeys, AccountStatus, Command, CommandOptions, Entitlement, EntitlementChange, Millis,
-    Proofs, ServerRequest, SignedCertificate, TermEnds,
+    Account, AccountId, AccountKeys, AccountStatus, Command, Entitlement, EntitlementChange, Millis, ServerRequest,
+    SignedCertificate,
 };
 use pki::{ca, chain};
 
@@ -22,10 +21,7 @@ struct Checked {
     /// Central's time, and the state time of the request.
     time: Millis,
     requested: Millis,
-    proofs: Proofs,
-    term_ends: TermEnds,
     owner: Option<Owner>,
-    lost_after: Option<u64>,
     attestation: Option<String>,
 }
 
@@ -57,8 +53,6 @@ impl Upstream {
         let turn = self.turn(id);
         let _turn = turn.lock().await;
         let checked = self.check_response(id, response)?;
-        // A dry run must not promise what an unfinished upgrade refuses.
-        self.ledger.state().knows(&checked.command).map_err(|refusal| UpstreamError::Refused(refusal.message))?;
         let changes = match &checked.command {
             Command::ActivateAccount { entitlements, .. } | Command::CompleteSync { entitlements, .. } => {
                 self.ledger.state().entitlement_changes(id, entitlements, self.now())
@@ -111,8 +105,7 @@ impl Upstream {
 
     async fn apply(&self, id: AccountId, checked: Checked, actor: &str) -> Result<()> {
         self.confirm_time(checked.time, checked.requested).await?;
-        let command = self.with_options(checked.command, checked.proofs, checked.term_ends, checked.lost_after);
-        self.commit(actor, command).await?;
+        self.commit(actor, checked.command).await?;
         self.confirm_clock(checked.time).await;
         let Some(Owner { smart_account, virtual_account, offline_days, .. }) = checked.owner else { return Ok(()) };
         let state = self.ledger.state();
@@ -123,9 +116,7 @@ impl Upstream {
         let period = offline_days.map(|days| Command::SetOfflinePeriod { account: id, days });
         let attestation = checked.attestation.and_then(|document| self.new_attestation(id, document));
         for command in names.into_iter().chain(period).chain(attestation) {
-            if state.knows(&command).is_ok()
-                && let Err(error) = self.commit(CENTRAL, command).await
-            {
+            if let Err(error) = self.commit(CENTRAL, command).await {
                 tracing::warn!(account = id.0, %error, "the account's details could not be stored; the next response repeats them");
             }
         }
@@ -179,13 +170,23 @@ impl Upstream {
         let keys = account.keys.as_ref().ok_or_else(|| status(&account, "it has no keys yet"))?;
         let signer_key = self.open(AccountKeys::SIGNER_KEY_CONTEXT, &keys.signer_key)?;
         let signer_cert = self.certify_signer(&account, &ca_chain, &ca_key, &signer_key)?;
-        let (entitlements, response) = (self.entitlements(body.entitlements), digest.0);
+        let entitlements = body.entitlements.into_iter().map(Entitlement::from).collect();
+        let response = digest.0;
         let signed = self.check_certificate(account.server.as_ref(), body.certificate, body.delegate)?;
-        let command = Command::ActivateAccount { account: id, ca_chain, signer_cert, entitlements, response, signed };
         let RegistrationResponse { proofs, term_ends, owner, attestation, .. } = body;
+        let command = Command::ActivateAccount {
+            account: id,
+            ca_chain,
+            signer_cert,
+            entitlements,
+            response,
+            signed,
+            proofs,
+            term_ends,
+        };
         let time = Millis(body.time);
         let requested = account.requested_at;
-        Ok(Checked { command, time, requested, proofs, term_ends, owner, lost_after: None, attestation })
+        Ok(Checked { command, time, requested, owner, attestation })
     }
 
     fn check_sync(&self, id: AccountId, response: &[u8]) -> Result<Checked> {
@@ -200,38 +201,23 @@ impl Upstream {
         let signed = self.check_certificate(outstanding.server.as_ref(), body.certificate, body.delegate)?;
         let chain = body.ca_chain.into_iter().map(|der| der.0).collect();
         let certified = outstanding.renews_keys.then(|| self.certification(&account, chain)).transpose()?;
-        let (entitlements, response) = (self.entitlements(body.entitlements), digest.0);
-        let receipts = body.receipts;
-        let command = Command::CompleteSync { account: id, seq, entitlements, response, signed, certified, receipts };
-        let SyncResponse { proofs, term_ends, owner, lost_after, attestation, .. } = body;
+        let entitlements = body.entitlements.into_iter().map(Entitlement::from).collect();
+        let response = digest.0;
+        let SyncResponse { receipts, proofs, term_ends, owner, lost_after, attestation, .. } = body;
+        let command = Command::CompleteSync {
+            account: id,
+            seq,
+            entitlements,
+            response,
+            signed,
+            certified,
+            receipts,
+            proofs,
+            term_ends,
+            lost_after,
+        };
         let time = Millis(body.time);
-        Ok(Checked { command, time, requested: outstanding.begun, proofs, term_ends, owner, lost_after, attestation })
-    }
-
-    /// Until an upgrade is finished, a response counts without the parts that an older node does not know.
-    fn with_options(&self, command: Command, proofs: Proofs, mut ends: TermEnds, lost_after: Option<u64>) -> Command {
-        let state = self.ledger.state();
-        let mut options = CommandOptions::default();
-        if state.has_orders() && !proofs.is_empty() {
-            options.proofs = proofs;
-        }
-        if !state.has_replaced_terms() {
-            ends.values_mut().flatten().for_each(|end| end.is_replaced = false);
-        }
-        if state.has_term_ends() {
-            options.term_ends = ends;
-        }
-        if state.has_kept_usage() {
-            options.lost_after = lost_after;
-        }
-        state.command_with(command, options)
-    }
-
-    fn entitlements(&self, mut licenses: Vec<LicenseTerms>) -> Vec<Entitlement> {
-        if !self.ledger.state().has_orders() {
-            licenses.iter_mut().flat_map(|license| &mut license.terms).for_each(|term| term.series = 0);
-        }
-        licenses.into_iter().map(Entitlement::from).collect()
+        Ok(Checked { command, time, requested: outstanding.begun, owner, attestation })
     }
 
     /// Checks everything in a response that can be checked before a command is proposed.
@@ -275,7 +261,7 @@ impl Upstream {
             }
         }
         let not_after = ca::not_after(leaf)?;
-        let delegate = delegate.filter(|_| self.ledger.state().has_policies()).map(|der| der.0);
+        let delegate = delegate.map(|der| der.0);
         // The CA above the issuer has the place after the delegate.
         let above = chain.get(2).filter(|_| delegate.is_some()).cloned();
         let chain = [leaf.clone()].into_iter().chain(delegate).chain(above).chain([issuer.clone()]).collect();

@@ -24,18 +24,15 @@ fn a_new_one_is_needed_for_other_names_and_before_the_end() {
         not_after: Millis(not_after),
     };
     let none = ServerCertificate::default();
-    assert!(none.lacks(&names("a"), Millis(0)) && !none.expiring(Millis(0)) && none.pending().is_none());
+    assert!(none.lacks(&names("a"), Millis(0)) && !none.expiring(Millis(0)));
     let asked = ServerCertificate { wanted: Some(wanted("a")), ..none.clone() };
     assert!(!asked.lacks(&names("a"), Millis(0)) && !asked.lacks(&names("b"), Millis(0)));
-    assert_eq!(asked.pending(), None, "what the cluster CA issues has the new name at once");
     let year = 365 * Millis::DAY;
     let held = ServerCertificate { current: Some(current("a", year)), ..none };
     assert!(!held.lacks(&names("a"), Millis(0)) && held.lacks(&names("b"), Millis(0)));
     let (renewal, expiring) = (year - SERVER_CERTIFICATE_RENEWAL, year - SERVER_CERTIFICATE_EXPIRING);
     assert!(!held.lacks(&names("a"), Millis(renewal - 1)) && held.lacks(&names("a"), Millis(renewal)));
     assert!(!held.expiring(Millis(expiring - 1)) && held.expiring(Millis(expiring)));
-    let changing = ServerCertificate { wanted: Some(wanted("b")), ..held };
-    assert_eq!(changing.pending(), Some("a"));
 }
 
 #[test]

@@ -26,11 +26,12 @@ fn a_restored_server_shares_no_number_with_the_original() {
         message: "gone".into(),
         action: "look".into(),
         acknowledged: None,
+        values: None,
     };
     let mut state = State::default();
     assert!(state.admit_batch((3, 2, 9), &mut Changes::new()));
     for command in [
-        Command::Initialize { server_uid: "00ff".into(), administrator },
+        Command::Initialize { server_uid: "00ff".into(), administrator, data_version: DATA_VERSION },
         Command::SetSettings { settings },
         Command::PutMember { member: member(1, "a") },
         Command::PutMember { member: member(2, "b") },

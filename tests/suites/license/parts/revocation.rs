@@ -12,7 +12,8 @@ fn apply(state: &mut State, now: u64, command: Command) -> Outcome {
 
 fn initialized() -> State {
     let mut state = State::default();
-    let command = Command::Initialize { server_uid: "00ff".into(), administrator: user("admin") };
+    let command =
+        Command::Initialize { server_uid: "00ff".into(), administrator: user("admin"), data_version: DATA_VERSION };
     assert_eq!(apply(&mut state, NOW, command), Outcome::Done);
     state
 }

@@ -166,8 +166,8 @@ fn a_token_fixes_the_user_or_the_group() {
         (13, "Ann", None, "", 1),
     ] {
         farm.server.token = [n as u8; 32];
-        let command = create_token(farm.server.vas[0], farm.server.token, 30, 0, false).into();
-        farm.run(Command::WithHolder { user: user.into(), group: group.map(id), command });
+        let command = create_token(farm.server.vas[0], farm.server.token, 30, 0, false);
+        farm.run(held_by(user, group.map(id), command));
         farm.products[0] = farm.register(n);
         assert_eq!(farm.ask_as(0, 1, claimed).0, held, "{n}");
     }
@@ -189,25 +189,6 @@ fn the_stricter_overage_limit_applies() {
     farm.buy([10, 1, 1], OverUse::Allow);
     farm.run(limit(OverUse::Allow));
     assert_eq!(farm.ask_as(1, 100, "ann").0, 100);
-}
-
-#[test]
-fn the_upgrade_keeps_the_rules_and_joins_users_that_differ_in_case() {
-    let mut farm = Farm::empty(5, 2);
-    let mut sold = Vec::from_iter((0..LICENSES).map(|n| seat(n, 4, OverUse::Refuse)));
-    sold[1].policy.counted_by = CountedBy::User;
-    farm.sell(sold);
-    farm.rule(0, SeatRule::Reservation, "Night", 1);
-    for (n, user) in ["ann", "Ann"].into_iter().enumerate() {
-        farm.rule(0, SeatRule::Cap, user, 3 - n as u64);
-        farm.request(n, [1, 1, 0], once(user), false);
-    }
-    assert_eq!(farm.pool(1).unwrap().in_use, 2);
-    farm.run(Command::UseDataVersion { version: 6 });
-    let rules = &farm.server.state.seat_rules(farm.server.vas[0]).next().unwrap().counts;
-    assert_eq!(*rules, [((SeatRule::Reservation, "Night".into()), 1), ((SeatRule::Cap, "Ann".into()), 2)].into());
-    assert_eq!((farm.held_under_rules(), farm.pool(1).unwrap().in_use), (vec![0, 2], 1));
-    assert!(farm.server.state.events(0).any(|event| event.kind == "rules-merged"));
 }
 
 #[test]

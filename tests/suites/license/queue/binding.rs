@@ -9,8 +9,8 @@ fn user(name: &str) -> RuleTarget {
 }
 
 /// The second license can stand in for the first.
-fn with_substitute(version: u64, [first, second]: [u64; 2]) -> Farm {
-    let mut farm = Farm::empty(version, 4);
+fn with_substitute([first, second]: [u64; 2]) -> Farm {
+    let mut farm = Farm::empty(DATA_VERSION, 4);
     let covered = Entitlement { covered_by: vec!["B".into()], ..seat(0, first, OverUse::Refuse) };
     farm.sell(vec![covered, seat(1, second, OverUse::Refuse), seat(2, 1, OverUse::Refuse)]);
     farm
@@ -78,7 +78,7 @@ fn a_product_that_hides_a_name_does_not_escape_a_deny_rule_or_a_cap() {
             assert_eq!(is_denied(Some(missing), None), kind != RuleKind::DenyBorrow, "{kind} {member}");
         }
     }
-    let mut farm = with_substitute(DATA_VERSION, [1, 4]);
+    let mut farm = with_substitute([1, 4]);
     farm.allocate(1, Deny, &user("eve"), Some(0));
     assert_eq!([0, 1].map(|n| farm.ask_as(n, 1, "").0), [1, 0], "the rule of a substitute");
 }
@@ -132,20 +132,17 @@ fn a_rule_without_an_effect_says_why() {
 #[test]
 fn a_holder_cannot_escape_a_new_rule_by_borrowing() {
     for (kind, name, count) in [(Deny, "leo", 0), (Allow, "ann", 0), (Cap, "leo", 1), (Reserve, "ann", 1)] {
-        let borrows = |version| {
-            let mut farm = Farm::empty(version, 1);
-            farm.buy([2, 1, 1], OverUse::Refuse);
-            farm.ask_as(0, 2, "leo");
-            farm.allocate(0, kind, &user(name), Some(count));
-            (farm.borrows(0, [2, 0, 0], "leo"), farm.pool(0).unwrap().in_use)
-        };
-        assert_eq!([7, DATA_VERSION].map(borrows), [(true, 2), (false, 2)], "{kind}");
+        let mut farm = Farm::empty(DATA_VERSION, 1);
+        farm.buy([2, 1, 1], OverUse::Refuse);
+        farm.ask_as(0, 2, "leo");
+        farm.allocate(0, kind, &user(name), Some(count));
+        assert_eq!((farm.borrows(0, [2, 0, 0], "leo"), farm.pool(0).unwrap().in_use), (false, 2), "{kind}");
     }
 }
 
 #[test]
 fn the_rules_of_a_substitute_bind() {
-    let mut farm = with_substitute(DATA_VERSION, [1, 4]);
+    let mut farm = with_substitute([1, 4]);
     farm.allocate(1, Deny, &user("eve"), Some(0));
     farm.allocate(1, Cap, &user("bob"), Some(1));
     farm.allocate(1, Keep, &RuleTarget::Everyone, Some(3));
@@ -157,16 +154,13 @@ fn the_rules_of_a_substitute_bind() {
 
 #[test]
 fn the_reservations_of_a_substitute_leave_a_product_its_own() {
-    let gets = |version| {
-        let mut farm = with_substitute(version, [2, 1]);
-        farm.ask_as(0, 2, "joe");
-        for (license, name) in [(0, "ann"), (0, "bob"), (1, "bob")] {
-            assert_eq!(farm.allocate(license, Reserve, &user(name), Some(1)), Outcome::Done);
-        }
-        farm.ask_as(0, 1, "joe");
-        farm.ask_as(1, 1, "ann").0
-    };
-    assert_eq!([7, DATA_VERSION].map(gets), [0, 1]);
+    let mut farm = with_substitute([2, 1]);
+    farm.ask_as(0, 2, "joe");
+    for (license, name) in [(0, "ann"), (0, "bob"), (1, "bob")] {
+        assert_eq!(farm.allocate(license, Reserve, &user(name), Some(1)), Outcome::Done);
+    }
+    farm.ask_as(0, 1, "joe");
+    assert_eq!(farm.ask_as(1, 1, "ann").0, 1);
 }
 
 #[test]
@@ -238,8 +232,8 @@ fn each_denied_user_gets_one_idle_seat_until_the_demand_expires() {
 }
 
 /// The only seat of the first product is freed. Returns what its request gets, with or without the seat in `seats`.
-fn freed_and_requested(version: u64, believes_in_seat: bool) -> (Farm, Response) {
-    let mut farm = Farm::empty(version, 2);
+fn freed_and_requested(believes_in_seat: bool) -> (Farm, Response) {
+    let mut farm = Farm::empty(DATA_VERSION, 2);
     farm.buy([1, 1, 1], OverUse::Refuse);
     farm.request(0, [1, 1, 0], once("ann"), false);
     assert_eq!(farm.run(Command::FreeSeat { instance: farm.products[0], license: farm.license(0).id }), Outcome::Done);
@@ -250,7 +244,7 @@ fn freed_and_requested(version: u64, believes_in_seat: bool) -> (Farm, Response)
 
 #[test]
 fn a_freed_seat_returns_only_after_a_release_or_a_restart() {
-    let (mut farm, response) = freed_and_requested(DATA_VERSION, true);
+    let (mut farm, response) = freed_and_requested(true);
     assert_eq!((response.held, response.denials[0].map(|denial| denial.as_str())), ([0, 1, 0], Some("seat-freed")));
     for _ in 0..5 {
         farm.server.now += Millis::MINUTE;
@@ -264,13 +258,12 @@ fn a_freed_seat_returns_only_after_a_release_or_a_restart() {
     assert_eq!(later.ask_as(0, 1, "ann").0, 1, "it had stopped asking");
     farm.ask_as(0, 0, "ann");
     assert_eq!(farm.ask_as(0, 1, "ann").0, 1, "it has released the license");
-    assert_eq!(freed_and_requested(DATA_VERSION, false).1.held, [1, 1, 0], "it had crashed");
-    assert_eq!(freed_and_requested(9, true).1.held, [1, 1, 0]);
+    assert_eq!(freed_and_requested(false).1.held, [1, 1, 0], "it had crashed");
 }
 
 /// The first license is counted by user.
-fn counted_by_user(version: u64, quantity: u64) -> Farm {
-    let mut farm = Farm::empty(version, 5);
+fn counted_by_user(quantity: u64) -> Farm {
+    let mut farm = Farm::empty(DATA_VERSION, 5);
     let mut sold = Vec::from_iter((0..LICENSES).map(|n| seat(n, quantity, OverUse::Refuse)));
     sold[0].policy.counted_by = CountedBy::User;
     farm.sell(sold);
@@ -279,12 +272,10 @@ fn counted_by_user(version: u64, quantity: u64) -> Farm {
 
 #[test]
 fn a_second_window_on_one_seat_leaves_the_reservation_to_the_group() {
-    let mut farm = counted_by_user(9, 3);
+    let mut farm = counted_by_user(3);
     let design = farm.group("design", &[(User, "ann"), (User, "bob")]);
     farm.allocate(0, Reserve, &design, Some(2));
     (0..2).for_each(|n| _ = farm.ask_as(n, 1, "ann"));
-    assert_eq!(farm.held_under_rules(), [2]);
-    farm.run(Command::UseDataVersion { version: 10 });
     assert_eq!(farm.held_under_rules(), [1]);
     let held = [(2, "eve"), (3, "joe"), (4, "bob")].map(|(n, name)| farm.ask_as(n, 1, name).0);
     assert_eq!(held, [1, 0, 1]);
@@ -295,7 +286,7 @@ fn a_second_window_on_one_seat_leaves_the_reservation_to_the_group() {
 fn reservations_count_shared_seats_as_the_pool_does() {
     const NAMES: [&str; 2] = ["ann", "bob"];
     let targets = [user("ann"), user("bob"), RuleTarget::Label("ann".into()), RuleTarget::Label("bob".into())];
-    let mut farm = counted_by_user(DATA_VERSION, 30);
+    let mut farm = counted_by_user(30);
     let mut reserved = [0_u64; 4];
     // The user, the label and the count of each product.
     let mut products = [(0, 0, 0_u64); 5];

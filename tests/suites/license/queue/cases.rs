@@ -186,17 +186,6 @@ fn each_part_of_a_separate_wait_has_its_own_position() {
 }
 
 #[test]
-fn waiters_keep_their_order_through_the_upgrade() {
-    let mut farm = Farm::empty(4, 4);
-    farm.buy([3, 1, 1], OverUse::Refuse);
-    farm.borrow(0, [1, 0, 0]);
-    [(1, 3), (2, 2), (3, 1)].into_iter().for_each(|(n, count)| _ = farm.wait(n, [count, 0, 0]));
-    assert_eq!([1, 2, 3].map(|n| farm.position(n)), [Some(1), Some(2), Some(3)]);
-    farm.run(Command::UseDataVersion { version: 5 });
-    assert_eq!([1, 2, 3].map(|n| farm.position(n)), [Some(1), None, Some(3)]);
-}
-
-#[test]
 #[ignore = "long: fills the queue"]
 fn a_full_queue_denies_the_next_waiter_unless_its_turn_is_earlier() {
     let mut farm = Farm { checks: false, ..Farm::empty(DATA_VERSION, MAX_WAITERS + 2) };

@@ -60,7 +60,7 @@ fn the_retries_of_a_job_count_once_and_a_wait_is_no_denial() {
     let mut farm = Farm::with([1, 1, 1], OverUse::Refuse);
     farm.ask(0, [1, 0, 0]);
     farm.wait(1, [1, 0, 0]);
-    farm.run(Command::ForJobs { command: create_token(farm.server.vas[0], [7; 32], 30, 0, false).into() });
+    farm.run(for_jobs(create_token(farm.server.vas[0], [7; 32], 30, 0, false)));
     for (key, user) in (50..).zip(["ann", "eve", "Ann", "ann"]) {
         let Outcome::Registered(job) = farm.run(register([7; 32], 0, Rig::new().certificate(key))) else { panic!() };
         farm.products[2] = job.instance;

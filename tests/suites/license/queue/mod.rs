@@ -135,13 +135,10 @@ impl Farm {
         } else {
             InstanceAction::Authorize { usage }
         };
-        let mut command = Command::Numbered { instance, number, digest: [0; 32], action, sender };
         // Only some products have registered with a host name.
-        let host = format!("host-{}", 100 + n);
-        if self.server.state.needs_host(instance, &host) {
-            command = Command::WithHost { host, command: command.into() };
-        }
-        let response = granted(self.run(command));
+        let host = Some(format!("host-{}", 100 + n)).filter(|host| self.server.state.needs_host(instance, host));
+        let sender = Sender { host, ..sender };
+        let response = granted(self.run(Command::Numbered { instance, number, digest: [0; 32], action, sender }));
         let licenses = LETTERS.map(|tag| response.licenses.iter().find(|license| license.tag == tag));
         let denials = LETTERS.map(|tag| Some(response.refused.iter().find(|denied| denied.tag == tag)?.reason));
         assert_eq!(denials.iter().flatten().count(), response.refused.len(), "{response:?}");

@@ -71,7 +71,7 @@ impl Run {
         run.over_use[2] = [OverUse::Refuse, OverUse::Allow, OverUse::Tolerate(50)][run.below(3)];
         for _ in 0..PRODUCTS {
             let product = Product { user: run.below(3), label: run.below(3), ..Product::default() };
-            let separately = run.below(4) == 0 && run.farm.server.state.has_backfill();
+            let separately = run.below(4) == 0;
             run.site.products.push(Product { separately, ..product });
         }
         run.sell();
@@ -132,11 +132,11 @@ impl Run {
     /// Each denial has a record with its reason, and a record says "waiting" exactly while its product waits.
     fn check_records(&self, n: usize, response: &Response) -> Checked {
         let state = &self.farm.server.state;
-        for license in (0..LICENSES).filter(|_| state.has_denial_records()) {
+        for (license, denial) in response.denials.iter().enumerate() {
             let (va, id) = (self.farm.server.vas[0], self.farm.license_id(license));
             let newest = state.pool_denials(va, id).rfind(|record| record.requester.instance == self.farm.products[n]);
             let is_recorded = |denial: Denial| newest.is_some_and(|record| record.reason.as_str() == denial.as_str());
-            never(!response.denials[license].is_none_or(is_recorded), "a denial has no record")?;
+            never(!denial.is_none_or(is_recorded), "a denial has no record")?;
             let waiting = state.pool_denials(va, id).filter(|record| record.outcome == DenialOutcome::Waiting);
             never(waiting.count() != state.queue(va, id).count(), "the records differ from the queue")?;
         }
@@ -165,10 +165,7 @@ impl Run {
                 matches!(demand.reason, Denial::ByRule | Denial::UserCapped { .. } | Denial::BorrowingByRule);
             never(is_by_rule && demand.rule.is_none(), "a denial does not name its rule")?;
         }
-        never(
-            state.has_allocation() && recorded != from_fn(|n| self.site.products[n].unmet),
-            "unmet demand differs from the denials",
-        )
+        never(recorded != from_fn(|n| self.site.products[n].unmet), "unmet demand differs from the denials")
     }
 
     /// The wishes of a product after a request for `wanted`, by the rules of the protocol.
@@ -329,7 +326,7 @@ impl Run {
                 self.site.purchased[license] = 1 + self.below(6) as u64;
                 self.sell();
             }
-            2 if self.site.waits(n) && self.farm.server.state.has_backfill() => {
+            2 if self.site.waits(n) => {
                 self.farm.cancel(n);
                 for wish in self.site.queue.extract_if(.., |wish| wish.product == n) {
                     (0..LICENSES).for_each(|l| self.site.products[n].cancelled[l] |= wish.counts[l] > 0);
@@ -406,8 +403,8 @@ impl Run {
     }
 }
 
-fn runs(version: u64, seeds: impl Iterator<Item = u64>) -> impl Iterator<Item = (u64, Run)> {
-    let farm = Farm { checks: false, ..Farm::empty(version, PRODUCTS) };
+fn runs(seeds: impl Iterator<Item = u64>) -> impl Iterator<Item = (u64, Run)> {
+    let farm = Farm { checks: false, ..Farm::empty(DATA_VERSION, PRODUCTS) };
     seeds.map(move |seed| (seed, Run::new(seed, farm.clone())))
 }
 
@@ -416,7 +413,7 @@ fn random_sites_keep_the_properties() {
     let mut unseen =
         vec!["Deadlock", "NeverEnough", "NeededByWaiter", "Overage", "WaitCancelled", "UserCapped", "Reserved"];
     let mut violations = Vec::new();
-    for (seed, mut run) in runs(DATA_VERSION, HAVE_FAILED.into_iter().chain(seeds(80))) {
+    for (seed, mut run) in runs(HAVE_FAILED.into_iter().chain(seeds(80))) {
         violations.extend(run.violation(seed));
         unseen.retain(|denial| !run.log.iter().any(|line| line.contains(denial)));
     }
@@ -439,18 +436,11 @@ fn random_sites_with_groups_keep_the_properties() {
         "half done",
     ];
     let mut violations = Vec::new();
-    for (seed, run) in runs(std::env::var("TMPV").map_or(DATA_VERSION, |v| v.parse().unwrap()), seeds(300)) {
+    for (seed, run) in runs(seeds(300)) {
         let mut run = run.with_groups();
         violations.extend(run.violation(seed));
         unseen.retain(|denial| !run.log.iter().any(|line| line.contains(denial)));
     }
     assert!(violations.is_empty(), "{violations:#?}");
     assert_eq!(unseen, [""; 0]);
-}
-
-#[test]
-fn the_oracle_finds_the_faults_of_a_queue_without_backfill() {
-    let found: BTreeSet<_> = runs(4, 0..60).filter_map(|(_, mut run)| run.play().err()).collect();
-    let known = ["a seat is idle", "a wait cannot end", "overage, or a broken cap or reservation"];
-    assert!(found.is_superset(&known.into()), "{found:?}");
 }

@@ -43,17 +43,3 @@ fn a_file_moves_a_full_reservation_unless_another_change_came_first() {
     );
     assert_eq!(farm.held_under_rules(), [1]);
 }
-
-#[test]
-fn the_older_release_is_sent_no_rule_that_it_cannot_read() {
-    let farm = Farm::empty(7, 0);
-    let is_known = |license, kind| {
-        let target = RuleTarget::User("ann".into());
-        farm.server
-            .state
-            .knows(&Command::SetAllocationRule { va: farm.server.vas[0], license, kind, target, count: None })
-            .is_ok()
-    };
-    assert_eq!(RuleKind::all().filter(|kind| is_known(LicenseId(1), *kind)).count(), 4);
-    assert!(!is_known(LicenseId::ALL, RuleKind::Deny));
-}

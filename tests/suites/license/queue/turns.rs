@@ -200,17 +200,3 @@ fn the_users_of_a_license_and_of_its_substitute_take_turns() {
     assert!(pool.request(array[2], "pat", (TAG, 1), true).is_some());
     assert_eq!(pool.request(kim, "kim", ("LITE", 1), true), None);
 }
-
-#[test]
-fn waiters_from_before_the_upgrade_keep_their_positions() {
-    let mut farm = Farm::empty(10, 7);
-    farm.buy([1, 1, 1], OverUse::Refuse);
-    for (n, user) in ["pat", "pat", "pat", "kim"].into_iter().enumerate() {
-        farm.wait_as(n, [1, 0, 0], user);
-    }
-    farm.run(Command::UseDataVersion { version: 11 });
-    for (n, user) in [(4, "pat"), (5, "pat"), (6, "ann"), (2, "pat")] {
-        farm.wait_as(n, [1, 0, 0], user);
-    }
-    assert_eq!([1, 2, 3, 4, 6, 5].map(|n| farm.position(n).unwrap()), [1, 2, 3, 4, 5, 6]);
-}

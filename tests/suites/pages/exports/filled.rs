@@ -102,8 +102,9 @@ pub fn filled(rows: Rows) -> JobPool {
         Record::UnmetDemand(demand)
     });
     let event = state.events(0).find(|event| event.topic() == Topic::Changes).unwrap();
-    let events = numbers(rows.events)
-        .map(|n| Record::OldEvent(Event { seq: EventSeq(n), at: Millis(n), message: name(n), ..event.clone() }));
+    let events = numbers(rows.events).map(|n| {
+        Record::OldEvent(Event { seq: EventSeq(n), at: Millis(n), message: name(n), values: None, ..event.clone() })
+    });
     let entry = state.audit(0).next().unwrap();
     let audit = numbers(rows.audit)
         .map(|seq| Record::OldAudit(AuditEntry { seq, at: Millis(2 * seq), detail: name(seq), ..entry.clone() }));

@@ -2,7 +2,7 @@
 
 use crate::cli::error::CliError;
 use calls::ClusterStatus;
-use ha::upgrade::OLDEST_DATA_VERSION;
+use license::OLDEST_DATA_VERSION;
 
 /// The major and minor number of the first release with [`OLDEST_DATA_VERSION`].
 const OLDEST_RELEASE: [u64; 2] = [0, 7];

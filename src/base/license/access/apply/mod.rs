@@ -266,10 +266,10 @@ impl Apply<'_> {
         virtual_accounts: &[VirtualAccountId],
     ) -> Result<(), Refusal> {
         let fits = role.fits(accounts.len(), virtual_accounts.len());
-        if !fits && self.state.has_policies() {
+        if !fits {
             return Err(refuse(Reason::Invalid, format!("The role {role} {}.", role.needs())).at("accounts"));
         }
-        if !fits || accounts.len() > MAX_USER_SCOPE || virtual_accounts.len() > MAX_USER_SCOPE {
+        if accounts.len() > MAX_USER_SCOPE || virtual_accounts.len() > MAX_USER_SCOPE {
             let message = format!(
                 "A local account administrator needs 1 to {MAX_USER_SCOPE} accounts, a virtual account administrator \
                  as many virtual accounts. Other roles need none."
@@ -310,9 +310,6 @@ impl Apply<'_> {
 
     /// The user with this name in any case, because people cannot tell "Ann" from "ann" in the audit log.
     fn namesake(&self, name: &str) -> Option<&User> {
-        if !self.state.has_policies() {
-            return self.state.user(name);
-        }
         self.state.user(name).or_else(|| self.state.users().find(|known| known.name.eq_ignore_ascii_case(name)))
     }
 }

@@ -41,8 +41,7 @@ impl Apply<'_> {
         }
         let id = AccountId(self.next_id());
         let default_va = VirtualAccountId(self.next_id());
-        let schedule =
-            if self.state.has_prompt_synchronization() { Schedule::default() } else { version_11::DEFAULT_SCHEDULE };
+        let schedule = if self.state.is_upgraded() { Schedule::default() } else { version_11::DEFAULT_SCHEDULE };
         let account = Account {
             id,
             name: name.clone(),
@@ -386,9 +385,6 @@ impl Apply<'_> {
 
     /// Checks a name at central. It is never a part of a path here, so it may contain `/`.
     fn check_central_name(&self, what: &str, name: &str) -> Result<(), Refusal> {
-        if !self.state.has_allocation() {
-            return inputs::name(what, name);
-        }
         if name.is_empty() || name.trim() != name || name.chars().count() > MAX_CENTRAL_NAME {
             let message = format!("The {what} must have 1 to {MAX_CENTRAL_NAME} characters, and no space at its ends.");
             return Err(refuse(Reason::Invalid, message));

@@ -32,10 +32,7 @@ impl Apply<'_> {
             let message = format!("There already is a vendor \"{name}\"; give this one another name.");
             return Err(refuse(Reason::Exists, message).at("name"));
         }
-        let hides_demand = match id {
-            Some(known) => !self.state.shares_demand(known),
-            None => self.state.has_privacy_choices(),
-        };
+        let hides_demand = id.is_none_or(|known| !self.state.shares_demand(known));
         let vendor = Text::new(name);
         let (id, values) = match (id, self.state.vendors().count()) {
             (Some(id), _) => (id, EventValues::VendorChanged { vendor }),
@@ -67,8 +64,7 @@ impl Apply<'_> {
 
     /// The setting `vendor-root` is about to become `root`. If it was empty, that adds the first vendor.
     pub fn note_first_root(&mut self, root: &str) {
-        let is_added = !root.is_empty() && self.state.vendor(VendorId::FIRST).is_none();
-        if is_added && self.state.has_privacy_choices() {
+        if !root.is_empty() && self.state.vendor(VendorId::FIRST).is_none() {
             self.store_sharing(VendorId::FIRST, false);
         }
     }

@@ -4,9 +4,10 @@ mod notices;
 
 use super::{Acknowledgement, Alert, AlertKey, AlertKind, MAX_PAST_ALERTS, MAX_RAISED_ALERTS, PastAlert};
 use crate::basics::{MAX_MESSAGE, MAX_NAME, MAX_TAG, MAX_TEXT, Reason, Refusal, inputs, refuse};
-use crate::frozen::sentences;
-use crate::messages::{AlertPlace, AlertValues, NewAlert, StoredAlertValues, check_size};
+use crate::frozen::version_11::{AlertPlace, store_values};
+use crate::messages::{NewAlert, check_size};
 use crate::state::{Apply, Done, Outcome, State};
+use std::sync::Arc;
 
 fn refuse_kept(key: &AlertKey) -> Result<(), Refusal> {
     if State::keeps_alert(key) {
@@ -18,9 +19,9 @@ fn refuse_kept(key: &AlertKey) -> Result<(), Refusal> {
 
 impl Apply<'_> {
     /// Raises an alert for a command. An alert that is already open keeps its date and acknowledgement.
-    pub fn raise_alert(&mut self, alert: &Alert, values: Option<&AlertValues>) -> Done {
+    pub fn raise_alert(&mut self, alert: &Alert) -> Done {
         refuse_kept(&alert.key)?;
-        values.map_or(Ok(()), |values| check_size(&values.json()))?;
+        alert.values.iter().try_for_each(|values| check_size(&values.json()))?;
         let of_pool = matches!(
             alert.key.kind,
             AlertKind::LicensesRunningOut | AlertKind::LicensesDenied | AlertKind::RuleBypassed
@@ -37,7 +38,7 @@ impl Apply<'_> {
                 format!("There are already {MAX_RAISED_ALERTS} open alerts; clear some first."),
             ));
         }
-        self.store_alert(alert.clone(), values.cloned());
+        self.store_alert(alert.clone());
         Ok(Outcome::Done)
     }
 
@@ -67,38 +68,28 @@ impl Apply<'_> {
 
     /// Raises or updates an alert that follows from the records.
     pub fn put_alert(&mut self, new: NewAlert) {
-        let alert = new.unworded();
-        if !self.state.has_values() {
-            let (message, action) = sentences::alert(self.state, &new.values);
-            return self.store_alert(Alert { message, action, ..alert }, None);
-        }
-        self.store_alert(alert, Some(new.values));
+        self.store_alert(new.unworded());
     }
 
     /// An open alert keeps its date, and its acknowledgement unless it is now more severe.
-    pub fn store_alert(&mut self, mut alert: Alert, values: Option<AlertValues>) {
-        if let Some(values) = &values {
-            alert.set_text(values.text());
-        }
-        let place = AlertPlace::Open(alert.key.clone());
+    fn store_alert(&mut self, mut alert: Alert) {
+        alert.word();
         let standing = self.state.alert(&alert.key);
         alert.raised = standing.map_or(self.now, |a| a.raised);
         alert.acknowledged = standing.filter(|a| a.severity >= alert.severity).and_then(|a| a.acknowledged.clone());
-        if standing == Some(&alert) && self.state.values_at(&place) == values.as_ref() {
+        if standing == Some(&alert) {
             return;
         }
         if standing.is_none_or(|open| open.severity < alert.severity) {
-            self.notify(&alert, values.as_ref(), false);
+            self.notify(&alert, false);
         }
-        self.state.alerts.put(alert, self.changes);
-        self.set_alert_values(place, values);
+        self.open_alert(alert);
     }
 
-    pub fn set_alert_values(&mut self, place: AlertPlace, values: Option<AlertValues>) {
-        match values {
-            Some(values) => drop(self.state.alert_values.put(StoredAlertValues { place, values }, self.changes)),
-            None => drop(self.state.alert_values.remove(&place, self.changes)),
-        }
+    fn open_alert(&mut self, alert: Alert) {
+        let place = AlertPlace::Open(alert.key.clone());
+        self.state.alerts.put(alert, self.changes);
+        store_values(self, place);
     }
 
     /// An open alert has become much worse: it is sent again, and counts as new.
@@ -106,36 +97,34 @@ impl Apply<'_> {
         let Some(alert) = self.state.alerts.edit(key, self.changes) else { return };
         alert.acknowledged = None;
         let alert = alert.clone();
-        let values = self.state.alert_values(key).cloned();
-        self.notify(&alert, values.as_ref(), false);
+        self.notify(&alert, false);
     }
 
     /// Removes an open alert without a trace, and returns it.
-    pub fn take_alert(&mut self, key: &AlertKey) -> Option<(Alert, Option<AlertValues>)> {
+    pub fn take_alert(&mut self, key: &AlertKey) -> Option<Alert> {
         let alert = self.state.alerts.remove(key, self.changes)?;
-        let stored = self.state.alert_values.remove(&AlertPlace::Open(key.clone()), self.changes);
-        Some((Alert::clone(&alert), stored.map(|stored| stored.values.clone())))
+        store_values(self, AlertPlace::Open(key.clone()));
+        Some(Arc::unwrap_or_clone(alert))
     }
 
     pub fn drop_alert(&mut self, key: &AlertKey) {
-        let Some((alert, values)) = self.take_alert(key) else { return };
-        self.notify(&alert, values.as_ref(), true);
+        let Some(alert) = self.take_alert(key) else { return };
+        self.notify(&alert, true);
         // A new alert replaces the oldest one.
         self.state.meta.last_past_alert += 1;
         let seq = self.state.meta.last_past_alert;
         let cleared_by = inputs::cut(self.actor, MAX_NAME).to_owned();
         if let Some(oldest) = seq.checked_sub(MAX_PAST_ALERTS) {
             self.state.past_alerts.remove(&oldest, self.changes);
-            self.set_alert_values(AlertPlace::Cleared(oldest), None);
+            store_values(self, AlertPlace::Cleared(oldest));
         }
         self.state.past_alerts.put(PastAlert { seq, alert, cleared: self.now, cleared_by }, self.changes);
-        self.set_alert_values(AlertPlace::Cleared(seq), values);
+        store_values(self, AlertPlace::Cleared(seq));
     }
 
     /// Changes the key of an alert whose source was renamed. The alert keeps its date and acknowledgement.
     pub fn move_alert(&mut self, from: &AlertKey, to: AlertKey) {
-        let Some((alert, values)) = self.take_alert(from) else { return };
-        self.set_alert_values(AlertPlace::Open(to.clone()), values);
-        self.state.alerts.put(Alert { key: to, ..alert }, self.changes);
+        let Some(alert) = self.take_alert(from) else { return };
+        self.open_alert(Alert { key: to, ..alert });
     }
 }

@@ -5,7 +5,7 @@ use crate::alerts::{
     Receiver, Sent,
 };
 use crate::basics::{MAX_MESSAGE, Millis, Reason, at, inputs, refuse};
-use crate::messages::{AlertPlace, AlertValues};
+use crate::frozen::version_11::{AlertPlace, store_values};
 use crate::state::{Apply, Done, Outcome};
 use std::collections::BTreeSet;
 
@@ -34,10 +34,7 @@ impl Apply<'_> {
         let reported = known.filter(|known| known.report == *report).map_or(Millis(0), |known| known.reported);
         let progress = match known {
             Some(known) => known.progress.clone(),
-            None => ChannelProgress {
-                ahead: BTreeSet::new(),
-                incidents: self.state.has_channel_progress().then(BTreeSet::new),
-            },
+            None => ChannelProgress { ahead: BTreeSet::new(), incidents: self.state.is_upgraded().then(BTreeSet::new) },
         };
         self.store_receiver(Receiver { delivered, reported, progress, ..receiver.clone() });
         Ok(Outcome::Done)
@@ -55,20 +52,17 @@ impl Apply<'_> {
     }
 
     /// Keeps a notice if a receiver wants it. If the oldest one has to go before it was sent, the log says so.
-    pub fn notify(&mut self, alert: &Alert, values: Option<&AlertValues>, cleared: bool) {
+    pub fn notify(&mut self, alert: &Alert, cleared: bool) {
         if !self.state.receivers().any(|receiver| receiver.wants(alert)) {
             return;
         }
         let seq = self.state.last_notice() + 1;
         self.state.notices.put(Notice { seq, at: self.now, alert: alert.clone(), cleared }, self.changes);
-        self.set_alert_values(AlertPlace::Notice(seq), values.cloned());
+        store_values(self, AlertPlace::Notice(seq));
         let Some(old) = self.state.notices.remove(&seq.saturating_sub(MAX_NOTICES), self.changes) else { return };
-        self.set_alert_values(AlertPlace::Notice(old.seq), None);
+        store_values(self, AlertPlace::Notice(old.seq));
         // The log is stored, and the wording of values is not.
-        let subject = match self.state.has_values() {
-            true => format!("{}: {}", old.alert.key.kind.title(), old.alert.key.source),
-            false => old.alert.message.clone(),
-        };
+        let subject = format!("{}: {}", old.alert.key.kind.title(), old.alert.key.source);
         let behind =
             self.state.receivers().filter(|receiver| !receiver.is_done_with(old.seq) && receiver.wants(&old.alert));
         for receiver in behind.map(|receiver| receiver.name.clone()).collect::<Vec<_>>() {

@@ -28,9 +28,7 @@ impl Apply<'_> {
 
     /// Groups of hosts must also match a job that has a name of its own.
     pub fn set_job_host(&mut self, id: InstanceId, job_host: Option<Arc<str>>) {
-        let Some(job) = self.state.instance(id).filter(|_| job_host.is_some() && self.state.has_allocation()) else {
-            return;
-        };
+        let (Some(job), Some(_)) = (self.state.instance(id), &job_host) else { return };
         let holder = Holder { job_host, ..job.holder.as_deref().cloned().unwrap_or_default() };
         self.put_instance(Instance { holder: Some(Arc::new(holder)), ..job.clone() });
     }
@@ -97,9 +95,6 @@ impl Apply<'_> {
 
     /// Records which licenses an instance took although there were too few.
     pub fn note_over_use(&mut self, instance: &mut Instance, before: &[(LicenseId, u64)]) {
-        if !self.state.has_policies() {
-            return;
-        }
         self.settle_pools();
         let counted = self.state.counted(instance);
         // If a license is shared, the instance can give it back without a difference.

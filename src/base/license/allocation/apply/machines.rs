@@ -7,7 +7,7 @@ use crate::state::Apply;
 use crate::terms::CountedBy;
 
 impl Apply<'_> {
-    /// Moves an instance to the machine of [`crate::CommandOptions::machine`].
+    /// Moves an instance to the machine of [`crate::Sender::machine`].
     pub fn move_to_machine(&mut self, instance: &mut Instance) {
         let Some(machine) = self.machine.take() else { return };
         let Some(stored) = self.state.instances.get(&instance.id).cloned() else { return };

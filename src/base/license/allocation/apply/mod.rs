@@ -12,7 +12,6 @@ use super::{AllocationRule, Domains, Memberships, PoolRules, RuleKind, RuleRevis
 use crate::basics::{
     AccountId, LicenseId, MAX_COUNT, MAX_NAME, PoolKey, Reason, Refusal, VirtualAccountId, at, inputs, refuse,
 };
-use crate::frozen::version_5;
 use crate::history::{Severity, Subject};
 use crate::messages::{EventValues, Spelling};
 use crate::state::{Apply, Done, Outcome, State};
@@ -80,8 +79,7 @@ impl Apply<'_> {
             return Err(refuse(Reason::Invalid, "A duration is at least one second.").at("count"));
         }
         let account = self.va(va)?.account;
-        let is_for_all = license == LicenseId::ALL && self.state.has_rule_files();
-        if !is_for_all && self.state.license(license).is_none_or(|known| known.account != account) {
+        if license != LicenseId::ALL && self.state.license(license).is_none_or(|known| known.account != account) {
             return Err(refuse(Reason::NotFound, format!("There is no license {license}.")));
         }
         Ok(AllocationRule { va, license, kind, target, name, count: count.unwrap_or(0) })
@@ -89,9 +87,6 @@ impl Apply<'_> {
 
     fn check_room_for_rule(&self, pool: PoolKey) -> Result<(), Refusal> {
         let rules = self.state.stored_rules(pool).map_or(0, PoolRules::len);
-        if !self.state.has_allocation() {
-            return version_5::check_room_for_rule(rules);
-        }
         if rules >= MAX_ALLOCATION_RULES {
             return Err(refuse(
                 Reason::Limit,
@@ -144,8 +139,10 @@ impl Apply<'_> {
             return Err(refuse(Reason::Invalid, message).at("license"));
         };
         if license.over_use() == OverUse::Allow {
-            let mut message = format!("\"{}\" needs no reservation: every product receives it.", license.name);
-            message.extend(self.state.has_allocation().then_some(" To reserve it, set an overage limit first."));
+            let message = format!(
+                "\"{}\" needs no reservation: every product receives it. To reserve it, set an overage limit first.",
+                license.name
+            );
             return Err(refuse(Reason::State, message).at("license"));
         }
         let purchased = self.state.pool(rule.va, license.id).map_or(0, |pool| pool.purchased);
@@ -163,24 +160,14 @@ impl Apply<'_> {
     /// Records a change to which further commands may belong.
     pub fn revise_rules(&mut self, account: AccountId) {
         let number = self.state.rule_revision(account) + 1;
-        self.put_revision(RuleRevision { account, number, settles: self.now.plus(RULES_SETTLE) });
+        self.state
+            .rule_revisions
+            .put(RuleRevision { account, number, settles: self.now.plus(RULES_SETTLE) }, self.changes);
     }
 
-    pub fn put_revision(&mut self, revision: RuleRevision) {
-        if self.state.has_rule_files() {
-            self.state.rule_revisions.put(revision, self.changes);
-        }
-    }
-
-    /// Writes or removes a rule in the table of the present data version. [`Self::index_rules`] must follow.
+    /// Writes or removes a rule. [`Self::index_rules`] must follow.
     pub fn store_rule(&mut self, rule: AllocationRule, exists: bool) {
-        if !self.state.has_allocation()
-            && let Some(kind) = rule.seat_rule()
-        {
-            return version_5::store_rule(self, kind, rule, exists);
-        }
         let key = rule.key();
-
         if exists {
             self.state.allocation_rules.put(rule, self.changes);
         } else {

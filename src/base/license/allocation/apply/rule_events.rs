@@ -25,9 +25,6 @@ pub(crate) struct RuleEvent {
 impl State {
     /// For the state before the command.
     pub(crate) fn rule_events(&self, command: &Command) -> Vec<RuleEvent> {
-        if !self.has_rule_files() {
-            return Vec::new();
-        }
         let of_rule = |va, license, (kind, target): (RuleKind, RuleTarget), after| {
             let before = self.allocation_rule((va, license), kind, &target).map(|rule| rule.count);
             let name = self.target_name(&target).to_owned();

@@ -66,11 +66,8 @@ impl Apply<'_> {
             checked.map_err(|refusal| self.about_rule(change, &refusal))?;
         }
         if !vas.is_empty() || !changes.overage.is_empty() {
-            self.put_revision(RuleRevision {
-                account: changes.account,
-                number: changes.revision + 1,
-                settles: Millis(0),
-            });
+            let revision = RuleRevision { account: changes.account, number: changes.revision + 1, settles: Millis(0) };
+            self.state.rule_revisions.put(revision, self.changes);
         }
         Ok(())
     }

@@ -22,7 +22,7 @@ impl Apply<'_> {
         sender: &Sender,
     ) -> Vec<PendingBypass> {
         let mut bypasses = Vec::new();
-        if self.state.index.rules.is_empty() || !self.state.has_rule_files() {
+        if self.state.index.rules.is_empty() {
             return bypasses;
         }
         let state = &*self.state;

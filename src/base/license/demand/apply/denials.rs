@@ -38,7 +38,7 @@ impl Apply<'_> {
             let is_same_minute = earlier.last_attempt.0 / Millis::MINUTE == self.now.0 / Millis::MINUTE;
             // A product that keeps asking for floating seats needs them on each day.
             let license = record.license.and_then(|id| self.state.license(id));
-            let has_need = self.state.has_seat_history() && license.is_some_and(|known| known.policy.lease_seconds > 0);
+            let has_need = license.is_some_and(|known| known.policy.lease_seconds > 0);
             let is_new_day = has_need && earlier.last_attempt.0 / Millis::DAY < self.state.today();
             let is_same_request = has_same_reason && earlier.count == record.count && (is_retried || is_same_minute);
             is_logged = is_same_request && !is_new_day;
@@ -181,9 +181,6 @@ impl Apply<'_> {
         address: &str,
         reason: Reason,
     ) {
-        if !self.state.has_denial_records() {
-            return;
-        }
         let requester = Requester { name: name.into(), address: address.into(), token, ..Requester::default() };
         let record = self.first_attempt(va, requester, DenialReason::Token(reason));
         // A token reports the retries of a product once in each `DENIAL_MEMORY`.

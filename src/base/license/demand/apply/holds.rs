@@ -1,7 +1,7 @@
 //! Writes the seat history.
 
 use crate::basics::{InstanceId, LicenseId, Millis};
-use crate::demand::{HistoryStart, Hold, HoldEnding, HoldNote, LastHold};
+use crate::demand::{Hold, HoldEnding, HoldNote, LastHold};
 use crate::products::Instance;
 use crate::seats::{BORROW_MARGIN, Seat};
 use crate::state::Apply;
@@ -12,16 +12,6 @@ use std::sync::Arc;
 const NUMBERS_PER_MILLISECOND: u64 = 1_000;
 
 impl Apply<'_> {
-    /// The seat history begins now. Reports must say so if seats were used before.
-    pub fn note_history_start(&mut self) {
-        let state = &*self.state;
-        let is_floating = |id| state.license(id).is_some_and(|license| license.policy.lease_seconds > 0);
-        let mut pools = state.pools.keys().chain(state.usage.keys());
-        if state.has_proven_needs() && pools.any(|&(va, id)| is_floating(id) && state.first_use(va, id).is_some()) {
-            *self.state.history_start.edit(self.changes) = Some(Arc::new(HistoryStart { at: self.now }));
-        }
-    }
-
     /// Says why a hold ends, if it does in this command. The first cause counts.
     pub fn expect_ending(&mut self, instance: InstanceId, license: LicenseId, ending: HoldEnding) {
         self.hold_endings.entry((instance, license)).or_insert(ending);
@@ -30,7 +20,7 @@ impl Apply<'_> {
     /// Adds a hold to the history, and its time to the sums. It has this `ending` unless another one was expected.
     pub fn end_hold(&mut self, holder: &Instance, seat: &Seat, is_borrowed: bool, ending: HoldEnding) {
         let expected = self.hold_endings.remove(&(holder.id, seat.license));
-        if !self.state.has_seat_history() || !self.state.is_floating(seat) {
+        if !self.state.is_floating(seat) {
             return;
         }
         // The server may have been down when such a seat became free.
@@ -66,7 +56,7 @@ impl Apply<'_> {
     }
 
     fn hold_note(&mut self, instance: InstanceId, license: LicenseId, start: Millis) -> Option<&mut HoldNote> {
-        if !self.state.has_seat_history() || self.state.license(license)?.policy.lease_seconds == 0 {
+        if self.state.license(license)?.policy.lease_seconds == 0 {
             return None;
         }
         let new = || HoldNote { instance, license, start, waited: 0, reclaimed: None };

@@ -4,7 +4,6 @@ use crate::allocation::differences;
 use crate::basics::{LicenseId, PoolKey};
 use crate::demand::limits::{DEMAND_BLOCK, LONGEST_BLOCK, MAX_DEMAND_BLOCKS, MAX_DEMAND_BLOCKS_PER_POOL};
 use crate::demand::{DemandBlock, DemandEntry, DemandKind, Hold};
-use crate::frozen::version_9;
 use crate::products::Instance;
 use crate::queue::WaitPart;
 use crate::state::{Apply, State};
@@ -12,9 +11,7 @@ use crate::state::{Apply, State};
 impl Apply<'_> {
     /// Logs a change of what an instance adds to a pool of floating seats.
     pub fn log_use(&mut self, instance: &Instance, license: LicenseId, before: u64, after: u64, would_wait: bool) {
-        if self.state.has_allocation()
-            && self.state.license(license).is_some_and(|known| known.policy.lease_seconds > 0)
-        {
+        if self.state.license(license).is_some_and(|known| known.policy.lease_seconds > 0) {
             let taken = if would_wait { DemandKind::TakenOrWaiting } else { DemandKind::Taken };
             let kind = if after > before { taken } else { DemandKind::Released };
             let entry = self.state.demand_entry(instance, license, kind, None, self.address());
@@ -24,22 +21,20 @@ impl Apply<'_> {
     }
 
     pub fn log_wait(&mut self, instance: &Instance, part: &WaitPart, waited: u64) {
-        if self.state.has_allocation() {
-            let totals = self.totals((instance.va, part.license));
-            totals.waits += 1;
-            totals.waited = totals.waited.saturating_add(waited);
-            let lacking = part.count.saturating_sub(instance.count(part.license));
-            let kind = if lacking > 0 { DemandKind::GaveUp } else { DemandKind::Waited };
-            let series = if lacking > 0 { self.record_giving_up(instance, part.license) } else { None };
-            let entry = self.state.demand_entry(instance, part.license, kind, series, self.address());
-            self.log_demand(instance, part.license, DemandEntry { count: lacking, waited, ..entry });
-            if let Some(summary) = self.todays_summary((instance.va, part.license)) {
-                summary.waits += 1;
-                summary.waited = summary.waited.saturating_add(waited);
-            }
-            if lacking == 0 {
-                self.note_hold_wait(instance.id, part.license, waited);
-            }
+        let totals = self.totals((instance.va, part.license));
+        totals.waits += 1;
+        totals.waited = totals.waited.saturating_add(waited);
+        let lacking = part.count.saturating_sub(instance.count(part.license));
+        let kind = if lacking > 0 { DemandKind::GaveUp } else { DemandKind::Waited };
+        let series = if lacking > 0 { self.record_giving_up(instance, part.license) } else { None };
+        let entry = self.state.demand_entry(instance, part.license, kind, series, self.address());
+        self.log_demand(instance, part.license, DemandEntry { count: lacking, waited, ..entry });
+        if let Some(summary) = self.todays_summary((instance.va, part.license)) {
+            summary.waits += 1;
+            summary.waited = summary.waited.saturating_add(waited);
+        }
+        if lacking == 0 {
+            self.note_hold_wait(instance.id, part.license, waited);
         }
     }
 
@@ -73,7 +68,7 @@ impl Apply<'_> {
 
     fn log_demand(&mut self, instance: &Instance, license: LicenseId, mut entry: DemandEntry) {
         entry.at = self.now;
-        if self.state.has_seat_history() && entry.count > 0 && entry.kind != DemandKind::Released {
+        if entry.count > 0 && entry.kind != DemandKind::Released {
             entry.idle_reserved = self.state.idle_reserved(instance, license, entry.count);
         }
         let number = self.open_block((instance.va, license));
@@ -94,7 +89,7 @@ impl Apply<'_> {
     /// The block of a pool's log that has room for an entry or a hold.
     fn open_block(&mut self, pool @ (va, license): PoolKey) -> u64 {
         if let Some(block) = self.state.pool_blocks(va, license).next_back() {
-            let is_old = self.state.has_seat_history() && block.first_time().plus(LONGEST_BLOCK) < self.now;
+            let is_old = block.first_time().plus(LONGEST_BLOCK) < self.now;
             if block.entries.len().max(block.holds.len()) < DEMAND_BLOCK && !is_old {
                 return block.number;
             }
@@ -111,9 +106,6 @@ impl Apply<'_> {
 
     /// The block that makes room for a new one of this pool.
     fn surplus_block(&self, pool: PoolKey) -> Option<u64> {
-        if !self.state.has_seat_history() {
-            return version_9::surplus_block(self.state, pool);
-        }
         let logs = &self.state.index.demands.blocks;
         let own = logs.get(&pool)?;
         let is_full = self.state.demand_blocks.len() > MAX_DEMAND_BLOCKS;
@@ -132,7 +124,7 @@ impl Apply<'_> {
     pub fn remove_block(&mut self, number: u64) {
         let Some(block) = self.state.demand_blocks.remove(&number, self.changes) else { return };
         let pool = (block.va, block.license);
-        if self.state.has_seat_history() && self.state.virtual_account(block.va).is_some() {
+        if self.state.virtual_account(block.va).is_some() {
             self.totals(pool).holds_missing_until = Some(block.last_time());
         }
         let index = &mut self.state.index.demands.blocks;

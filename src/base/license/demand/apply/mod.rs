@@ -13,7 +13,6 @@ use crate::basics::{
     AccountId, Cause, DENIAL_MEMORY, Denial, LOCKOUT_MEMORY, LicenseId, MAX_COUNT, Millis, PoolKey, RefusedLicense,
     VirtualAccountId,
 };
-use crate::frozen::version_7;
 use crate::products::Instance;
 use crate::state::Apply;
 use crate::terms::License;
@@ -62,7 +61,7 @@ impl Apply<'_> {
 
     /// A tag that was unknown may have been purchased since.
     fn demanded_license(&self, demand: &UnmetDemand) -> Option<LicenseId> {
-        if demand.license.is_some() || !self.state.has_seat_history() {
+        if demand.license.is_some() {
             return demand.license;
         }
         Some(self.state.license_by_tag(self.state.virtual_account(demand.va)?.account, demand.tag())?.id)
@@ -71,9 +70,7 @@ impl Apply<'_> {
     /// The license of a denial, and how many are missing. `None` if the denial is no unmet demand.
     pub fn missing(&self, instance: &Instance, denied: &RefusedLicense) -> Option<(Option<&License>, u64)> {
         use Denial::{Queued, SeatFreed, SeatsRecovering, WaitCancelled};
-        if !self.state.has_allocation()
-            || matches!(denied.reason, Queued { .. } | SeatFreed | SeatsRecovering | WaitCancelled)
-        {
+        if matches!(denied.reason, Queued { .. } | SeatFreed | SeatsRecovering | WaitCancelled) {
             return None;
         }
         let license = self.state.license_by_tag(self.state.virtual_account(instance.va)?.account, &denied.tag);
@@ -95,9 +92,6 @@ impl Apply<'_> {
 
     /// Records a denial. The demand log already has one that ends a wait.
     fn note_denial(&mut self, instance: &Instance, denied: &RefusedLicense, has_waited: bool) {
-        if !self.state.has_denial_records() {
-            return version_7::note_denial(self, instance, denied, has_waited);
-        }
         let Some(Attempt { record, is_logged }) = self.record_attempt(instance, denied) else { return };
         // A lockout is remembered for days, in which each new series would add to it.
         let is_series = instance.ephemeral && !denied.reason.is_lockout();
@@ -115,11 +109,7 @@ impl Apply<'_> {
             _ if has_waited || is_logged => return,
             Denial::UserCapped { .. } => DemandKind::Capped,
             // These requests were willing to wait.
-            Denial::Unavailable { cause: Cause::QueueFull | Cause::Deadlock | Cause::Overage, .. }
-                if self.state.has_proven_needs() =>
-            {
-                return;
-            }
+            Denial::Unavailable { cause: Cause::QueueFull | Cause::Deadlock | Cause::Overage, .. } => return,
             reason if reason.is_shortage() => DemandKind::Denied,
             _ => return,
         };
@@ -145,7 +135,7 @@ impl Apply<'_> {
         if since.is_none() && !self.make_room_for_demand() {
             return None;
         }
-        let memory = if instance.ephemeral { self.denial_memory(denied.reason.is_lockout()) } else { DENIAL_MEMORY };
+        let memory = if instance.ephemeral && denied.reason.is_lockout() { LOCKOUT_MEMORY } else { DENIAL_MEMORY };
         self.put_demand(UnmetDemand {
             va: instance.va,
             key: key.1,
@@ -161,7 +151,7 @@ impl Apply<'_> {
             since: since.unwrap_or(self.now),
             is_standing: !instance.ephemeral,
             expires: (instance.ephemeral || lease > 0).then(|| self.now.plus(memory.max(2 * lease))),
-            attempted: if self.state.has_pool_grace() { attempted } else { Millis(0) },
+            attempted,
         });
         Some((license?, missing))
     }
@@ -190,13 +180,9 @@ impl Apply<'_> {
         own.chain(self.state.series_demands(instance)).cloned().collect()
     }
 
-    fn denial_memory(&self, is_lockout: bool) -> u64 {
-        if is_lockout && self.state.has_pool_grace() { LOCKOUT_MEMORY } else { DENIAL_MEMORY }
-    }
-
     /// When a demand that is withdrawn now expires at the latest.
     fn forgotten_at(&self, is_lockout: bool, works: bool) -> Millis {
-        self.now.plus(self.denial_memory(is_lockout && !works))
+        self.now.plus(if is_lockout && !works { LOCKOUT_MEMORY } else { DENIAL_MEMORY })
     }
 
     /// The requester no longer asks. A program that is denied usually cleans up and ends, but its user still needs the
@@ -285,13 +271,6 @@ impl Apply<'_> {
         }
         for license in Vec::from_iter(self.state.demand_totals(va).map(|totals| totals.license)) {
             self.state.demand_totals.remove(&(va, license), self.changes);
-        }
-        if self.state.has_seat_history() {
-            return;
-        }
-        let logs = self.state.index.demands.blocks.range((va, LicenseId(0))..=(va, LicenseId(u64::MAX)));
-        for number in Vec::from_iter(logs.flat_map(|(_, numbers)| numbers).copied()) {
-            self.remove_block(number);
         }
     }
 }

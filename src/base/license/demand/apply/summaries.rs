@@ -10,7 +10,7 @@ use smol_str::SmolStr;
 impl Apply<'_> {
     /// Today's summary of a pool. `None` unless its license is floating.
     pub fn todays_summary(&mut self, pool: PoolKey) -> Option<&mut PoolDay> {
-        if !self.state.has_seat_history() || self.state.license(pool.1)?.policy.lease_seconds == 0 {
+        if self.state.license(pool.1)?.policy.lease_seconds == 0 {
             return None;
         }
         Some(self.summary(pool, self.now.0 / Millis::DAY))
@@ -34,12 +34,10 @@ impl Apply<'_> {
         let hour = (self.now.0 % Millis::DAY / Millis::HOUR) as usize;
         let purchased = self.state.pool(pool.0, pool.1).map_or(0, |pool| pool.purchased);
         let was_full = is_full(earlier.into(), self.state.reserved_unused(pool.0, pool.1), purchased);
-        let time = self.state.has_full_times().then_some((self.now.0 % Millis::DAY) as u32);
+        let time = (self.now.0 % Millis::DAY) as u32;
         let Some(summary) = self.todays_summary(pool) else { return };
-        if let Some(time) = time {
-            let last_change = summary.changed.replace(time).unwrap_or(0);
-            summary.full += if was_full { time.saturating_sub(last_change) } else { 0 };
-        }
+        let last_change = summary.changed.replace(time).unwrap_or(0);
+        summary.full += if was_full { time.saturating_sub(last_change) } else { 0 };
         // This removes only hours from which the state time was set back.
         summary.peaks.resize(hour + 1, earlier);
         summary.peaks[hour] = summary.peaks[hour].max(present);
@@ -78,9 +76,6 @@ impl Apply<'_> {
 
     /// Removes the oldest summary and block of the demand log if they are before `first_day`. Returns whether it did.
     pub fn forget_old_demand(&mut self, first_day: u64) -> bool {
-        if !self.state.has_seat_history() {
-            return false;
-        }
         let has_old_summary = self.state.index.demands.days.get_min().is_some_and(|(day, ..)| *day < first_day);
         if has_old_summary {
             self.forget_oldest_summary();

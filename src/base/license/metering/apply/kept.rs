@@ -8,9 +8,6 @@ use crate::state::Apply;
 
 impl Apply<'_> {
     pub(super) fn keep_records(&mut self, account: AccountId, seq: u64, udi: &Udi, records: Vec<UsageRecord>) {
-        if !self.state.has_kept_usage() {
-            return;
-        }
         let number = self.state.kept_usage(account).next_back().map_or(0, |newest| newest.number + 1);
         let stage = Stage::Acknowledged;
         let kept = KeptUsage { account, number, udi: udi.clone(), records, seq, acknowledged: self.now, stage };

@@ -205,9 +205,6 @@ impl Apply<'_> {
         product: Option<&Product>,
         sums: &BTreeMap<String, u64>,
     ) {
-        if !self.state.has_orders() {
-            return;
-        }
         let totals = sums.iter().map(|(tag, sum)| Some(LicenseCount { license: Text::new(tag), count: *sum }));
         for total in totals.chain(sums.is_empty().then_some(None)) {
             let concerns = va.map(Subject::VirtualAccount).into_iter().collect();

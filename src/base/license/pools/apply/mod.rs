@@ -5,10 +5,9 @@ mod alerts;
 use super::{BOUNDARIES_PER_APPLY, Excess, Pool, SHORTAGE_GROWTH, UsageDay, UsageHistory, net_loans};
 use crate::alerts::AlertKind;
 use crate::basics::{LicenseId, Millis, Reason, VirtualAccountId, refuse};
-use crate::frozen::version_9;
 use crate::history::Subject;
 use crate::messages::{EventValues, Text, VirtualAccountName};
-use crate::state::{Apply, Done, Outcome, State};
+use crate::state::{Apply, Done, Outcome, State, overridable};
 use crate::terms::{Term, normal};
 use smallvec::SmallVec;
 use std::sync::Arc;
@@ -28,9 +27,7 @@ impl Apply<'_> {
         let old = boundary(self.state);
         let announced = self.state.pool(va, license).and_then(|pool| self.announced_stop(pool));
         let now = self.state.meta.expiry;
-        if self.state.has_orders()
-            && let Some(old) = self.state.pool(va, license)
-        {
+        if let Some(old) = self.state.pool(va, license) {
             self.ended.extend(old.learned_ends(&terms, now).map(|end| (va, license, end)));
         }
         self.change_pool(va, license, |pool| {
@@ -140,9 +137,7 @@ impl Apply<'_> {
 
     /// Updates the excess of a pool that had the shortage `before`, and returns the date of its present shortage.
     fn shortage_began(&mut self, va: VirtualAccountId, license: LicenseId, before: u64) -> Option<Millis> {
-        if !self.state.has_term_ends() {
-            return version_9::shortage_began(self, va, license);
-        }
+        overridable!(self.state, shortage_began(self, va, license));
         let pool = self.state.pool(va, license).filter(|pool| pool.shortage() > 0)?;
         let shortage = pool.shortage();
         let known = pool.out_of_compliance_since.or_else(|| self.learned_ends(va, license).max()).unwrap_or(self.now);
@@ -159,7 +154,7 @@ impl Apply<'_> {
         }
         let since = pool.excess.map_or(known, |excess| excess.since);
         let has_grown = quantity > pool.excess.map_or(0, |excess| excess.quantity);
-        let records_growth = self.state.has_prompt_synchronization();
+        let records_growth = self.state.is_upgraded();
         let pool = self.state.pools.edit(&(va, license), self.changes)?;
         pool.excess = (quantity > 0).then_some(Excess { quantity, since });
         if has_grown && records_growth {
@@ -172,7 +167,6 @@ impl Apply<'_> {
     /// pool.
     fn settle(&mut self, va: VirtualAccountId, license: LicenseId, shortage_before: u64) {
         let key = (va, license);
-        let (counts_shortages, follows_growth) = (self.state.has_policies(), self.state.has_orders());
         let since = self.shortage_began(va, license, shortage_before);
         let Some(pool) = self.state.pools.edit(&key, self.changes) else { return };
         let was_out = pool.out_of_compliance_since.is_some();
@@ -180,9 +174,9 @@ impl Apply<'_> {
         if since.is_none() {
             (pool.excess, pool.over_used, pool.others_complied) = (None, 0, Millis(0));
         } else if !was_out {
-            pool.shortages += u64::from(counts_shortages);
+            pool.shortages += 1;
         }
-        let grown = follows_growth && pool.note_growth() && was_out;
+        let grown = pool.note_growth() && was_out;
         let over = pool.note_usage(self.now.0 / Millis::DAY);
         let pool = self.state.pools[&key].clone();
         let mut last = None;

@@ -23,7 +23,7 @@ pub(super) struct DeniedRequest<'a> {
 impl State {
     pub(super) fn has_denied_users(&self, va: VirtualAccountId, license: LicenseId) -> bool {
         let mut pools = self.group(&license).iter().filter_map(|id| self.pool(va, *id));
-        self.has_freed_seats() && pools.any(|pool| pool.unmet > 0)
+        pools.any(|pool| pool.unmet > 0)
     }
 
     /// The denied requests for these licenses that a release can help, oldest first.

@@ -60,7 +60,7 @@ impl Apply<'_> {
                     // The count is news at 10, 100, and so on.
                     let grown = before > 0 && before.checked_ilog10() < count.checked_ilog10();
                     self.put_alert(alert);
-                    if grown && self.state.has_orders() {
+                    if grown {
                         self.repeat_alert(&key);
                     }
                 }

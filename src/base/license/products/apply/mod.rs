@@ -116,7 +116,7 @@ impl Apply<'_> {
     pub fn put_instance(&mut self, mut instance: Instance) {
         let has_leases = self.state.index.seat_holders.contains_key(&instance.id);
         let has_seats = || self.state.instance(instance.id).is_some_and(|old| !old.seats.is_empty());
-        if (has_leases || self.state.has_seat_history() && has_seats())
+        if (has_leases || has_seats())
             && let Some(old) = self.state.instances.get(&instance.id).cloned()
         {
             self.sum_seats(&old, &mut instance);

@@ -6,7 +6,6 @@ use crate::basics::{
 };
 use crate::command::Command;
 use crate::demand::HoldEnding;
-use crate::frozen::version_1;
 use crate::history::{Severity, Subject, Subjects};
 use crate::messages::{AlertValues, EventValues, NewAlert, Product, ProductUser};
 use crate::metering::Reporter;
@@ -34,6 +33,7 @@ impl Apply<'_> {
             certificate,
             devices,
             former_key,
+            ..
         } = command
         else {
             unreachable!("dispatched by carry_out")
@@ -90,7 +90,7 @@ impl Apply<'_> {
         self.take_devices(account, &newcomer, None);
         let registered = self.admit(va, account, token_id, export_controlled, &newcomer, location);
         self.set_job_host(registered.instance, job_host);
-        self.use_token(token_id, self.spends_use(&token, comes_back));
+        self.use_token(token_id, token.ephemeral || !comes_back);
         // Jobs are too many for events, and leave only sums.
         if !token.ephemeral {
             let product = Product { user: ProductUser::new(&token.user), ..newcomer.product() };
@@ -105,8 +105,17 @@ impl Apply<'_> {
 
     /// Accepts an ID certificate once instead of a token, because this state does not know the token.
     pub fn readmit(&mut self, command: &Command) -> Done {
-        let Command::Readmit { former, account, udi, host_name, product_type, software_version, certificate, devices } =
-            command
+        let Command::Readmit {
+            former,
+            account,
+            udi,
+            host_name,
+            product_type,
+            software_version,
+            certificate,
+            devices,
+            ..
+        } = command
         else {
             unreachable!("dispatched by carry_out")
         };
@@ -168,7 +177,8 @@ impl Apply<'_> {
         let gives_way = |holder: &Instance| {
             let came_with = holder.token == token.id;
             let proven = newcomer.has_key_of(holder) || (came_with && token.max_uses == 1);
-            let made_for = token.replaces.as_ref().is_some_and(|sn| self.is_same_serial(sn, &holder.udi.sn));
+            // Some devices pad their serial number with spaces.
+            let made_for = token.replaces.as_ref().is_some_and(|sn| sn.trim() == holder.udi.sn.trim());
             (came_with || !used_up) && (proven || made_for || self.state.meta.marks.faults(holder).connect)
         };
         let devices = std::iter::once(newcomer.udi).chain(newcomer.devices.iter().map(|d| &*d.udi));
@@ -182,7 +192,7 @@ impl Apply<'_> {
         let way = format!(
             "Use that key, or register with a token for this device (`licraft token create --replace {}`), or ask an \
              administrator to remove instance {id}.",
-            self.shell_word(&newcomer.udi.sn)
+            input::shell::word(&newcomer.udi.sn)
         );
         Err(refuse(Reason::DeviceRegistered, format!("{message} {way}")))
     }
@@ -195,9 +205,6 @@ impl Apply<'_> {
         newcomer: &Newcomer<'_>,
         token: &Token,
     ) -> Result<(), Refusal> {
-        if !self.state.has_orders() {
-            return Ok(());
-        }
         let foreign = |known: &Reporter| known.va != token.va && !newcomer.has_key(&known.key_hash);
         let registered = || self.state.instance_by_udi(account, udi).is_some_and(|known| newcomer.has_key_of(known));
         if !self.state.reporter(account, udi).is_some_and(foreign) || registered() {
@@ -312,28 +319,6 @@ impl Apply<'_> {
         self.change_account(account, |a| a.instances += 1);
         let certificate = newcomer.certificate.clone();
         Registered { instance: id, va, repeated: false, export_controlled, certificate }
-    }
-
-    fn spends_use(&self, token: &Token, comes_back: bool) -> bool {
-        if !self.state.has_policies() {
-            return version_1::spends_use(token, self.now);
-        }
-        token.ephemeral || !comes_back
-    }
-
-    /// Some devices pad their serial number with spaces.
-    fn is_same_serial(&self, typed: &str, serial: &str) -> bool {
-        if !self.state.has_allocation() {
-            return typed == serial;
-        }
-        typed.trim() == serial.trim()
-    }
-
-    fn shell_word(&self, text: &str) -> String {
-        if !self.state.has_orders() {
-            return text.to_owned();
-        }
-        input::shell::word(text)
     }
 }
 

@@ -12,7 +12,7 @@ use crate::demand::fingerprint;
 use crate::products::Instance;
 use crate::queue::lines::Entry;
 use crate::queue::{QueueClock, WaitPart};
-use crate::state::{Apply, State};
+use crate::state::{Apply, State, overridable};
 use std::collections::BTreeSet;
 
 impl Apply<'_> {
@@ -24,9 +24,7 @@ impl Apply<'_> {
         seats: &[(LicenseId, u64)],
         separately: bool,
     ) -> (u64, u64) {
-        if !self.state.has_turns() {
-            return (0, 0);
-        }
+        overridable!(self.state, deal_turn());
         let state = &*self.state;
         let owner = owner_of(instance, self.address());
         let line = |license: &LicenseId| {

@@ -1,12 +1,11 @@
 //! A request meets the queue: it is served, waits, or is denied because waiting cannot help.
 
 use crate::basics::{AccountId, Cause, Denial, LicenseId, RefusedLicense};
-use crate::frozen::version_4;
 use crate::products::{Counts, Instance, Sender};
 use crate::queue::limits::MAX_WAIT_STEPS;
 use crate::queue::{Admission, Turn, WaitPart};
 use crate::seats::still_held;
-use crate::state::Apply;
+use crate::state::{Apply, overridable};
 use crate::terms::License;
 
 /// The parts of a wait that end now.
@@ -193,9 +192,7 @@ impl Apply<'_> {
         sender: &Sender,
         separately: bool,
     ) {
-        if !self.state.has_backfill() {
-            return version_4::use_licenses(self, instance, account, wanted, refused, sender);
-        }
+        overridable!(self.state, use_with_queue(self, instance, account, wanted, refused, sender));
         let awaited = self.recall_waits(instance, account, &mut wanted, refused, sender);
         let mut admission = Admission { awaited, kept: Vec::new() };
         let before = self.state.wait_parts(instance.id);

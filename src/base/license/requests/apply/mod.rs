@@ -139,10 +139,8 @@ impl Apply<'_> {
     fn renew_authorization(&mut self, instance: &mut Instance, sender: &Sender) -> Result<LastAnswer, Refusal> {
         let account = self.may_ask(instance)?;
         self.leave_queue(instance);
-        if self.state.has_policies() {
-            let [user, label] = [SeatRule::Cap, SeatRule::Reservation].map(|rule| instance.name_for(rule).to_owned());
-            self.set_holder(instance, (&user, &label), &instance.usage.clone());
-        }
+        let [user, label] = [SeatRule::Cap, SeatRule::Reservation].map(|rule| instance.name_for(rule).to_owned());
+        self.set_holder(instance, (&user, &label), &instance.usage.clone());
         Ok(self.grant(instance, account, Vec::new(), sender))
     }
 

@@ -3,15 +3,14 @@
 use crate::allocation::differences;
 use crate::basics::{
     AccountId, Cause, Denial, FEW, LicenseId, MAX_COUNT, MAX_LICENSES_PER_INSTANCE, MAX_NAME, MAX_TAG, Reason, Refusal,
-    RefusedLicense, inputs, refuse,
+    RefusedLicense, VirtualAccountId, inputs, refuse,
 };
-use crate::frozen::{version_1, version_9};
 use crate::history::{Severity, Subject};
 use crate::messages::{EventValues, LicenseCount, RuleText, Text};
 use crate::products::{Counts, Instance, LastAnswer, LastRequest, Sender};
 use crate::queue::Admission;
 use crate::seats::{AWAITED, borrowed_days, still_held};
-use crate::state::Apply;
+use crate::state::{Apply, overridable};
 use crate::terms::{CountedBy, License};
 use smallvec::SmallVec;
 use std::sync::Arc;
@@ -36,10 +35,8 @@ impl Apply<'_> {
         let (wanted, mut refused) = self.wanted_usage(instance, account, asked)?;
         inputs::text("user", &sender.user, MAX_NAME)?;
         inputs::text("label", &sender.label, MAX_NAME)?;
-        if self.state.has_policies() {
-            self.move_to_machine(instance);
-            self.set_holder(instance, (&sender.user, &sender.label), &wanted);
-        }
+        self.move_to_machine(instance);
+        self.set_holder(instance, (&sender.user, &sender.label), &wanted);
         let bypasses = self.note_matches(instance, &wanted, sender);
         self.use_with_queue(instance, account, wanted, &mut refused, sender, separately);
         self.refuse_borrowing(instance, sender, &mut refused);
@@ -92,9 +89,6 @@ impl Apply<'_> {
         if asked.len() > MAX_LICENSES_PER_INSTANCE {
             let message = format!("{} licenses; an instance uses at most {MAX_LICENSES_PER_INSTANCE}.", asked.len());
             return Err(refuse(Reason::Limit, message));
-        }
-        if !self.state.has_policies() {
-            version_1::check_usage(self.state, instance, account, asked)?;
         }
         let (mut wanted, mut refused) = (Counts::new(), Vec::new());
         for (tag, count) in asked {
@@ -152,11 +146,15 @@ impl Apply<'_> {
                 self.change_use(instance.va, id, before, after);
                 self.log_use(instance, id, before, after, sender.waits);
             }
-            if after > before && !self.state.has_term_ends() {
-                version_9::date_grant(self, instance.va, id);
+            if after > before {
+                self.note_grant(instance.va, id);
             }
         }
         wanted.retain(|(_, count)| *count > 0);
+    }
+
+    fn note_grant(&mut self, va: VirtualAccountId, license: LicenseId) {
+        overridable!(self.state, note_grant(self, va, license));
     }
 
     /// If an instance cannot have the higher count `asked`: what it has instead, and why.
@@ -233,8 +231,7 @@ impl Apply<'_> {
             let denial = self.state.denial_by_term(instance.va, license)?;
             (self.enforces || self.state.stops_every_product(license)).then_some(denial)
         };
-        let is_undated =
-            release_date.is_empty() && self.state.has_term_ends() && license.policy.requires_release_date();
+        let is_undated = release_date.is_empty() && license.policy.requires_release_date();
         instance.barred(license, release_date).or(is_undated.then_some(Denial::ReleaseDateMissing)).or_else(by_term)
     }
 
@@ -252,7 +249,7 @@ impl Apply<'_> {
         if instance.ephemeral && self.state.repeats_denial(instance, first, self.address(), self.now) {
             return;
         }
-        let rule = if self.state.has_allocation() { self.state.deciding_rule(instance, first) } else { None };
+        let rule = self.state.deciding_rule(instance, first);
         let values = EventValues::LicenseDenied {
             product: instance.into(),
             denial: first.clone(),
@@ -283,11 +280,8 @@ impl Apply<'_> {
 
     /// What the reservations leave of `free`. If there is plenty, their matching is skipped.
     fn allowed(&self, instance: &Instance, license: &License, free: u64, needed: u64, admission: &Admission) -> u64 {
-        let is_ample = || admission.kept.is_empty() && needed + self.state.most_reserved(instance, license.id) <= free;
-        if !self.state.has_allocation() || !is_ample() {
-            return self.state.unreserved(instance, license, free);
-        }
-        free
+        let is_ample = admission.kept.is_empty() && needed + self.state.most_reserved(instance, license.id) <= free;
+        if is_ample { free } else { self.state.unreserved(instance, license, free) }
     }
 }
 

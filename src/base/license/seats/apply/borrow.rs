@@ -121,7 +121,7 @@ impl Apply<'_> {
 
     /// A license with a limit, until the last answer of the product ends.
     fn hold(&self, removed: &Instance, license: LicenseId) -> Option<Seat> {
-        if !self.state.has_orders() || self.state.license(license)?.policy.over_use == OverUse::Allow {
+        if self.state.license(license)?.policy.over_use == OverUse::Allow {
             return None;
         }
         let lease = removed.seat(license).map(|seat| self.now.plus(Seat::patience(seat.believed())));

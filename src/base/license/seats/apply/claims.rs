@@ -15,7 +15,7 @@ pub(crate) const STOPPED: Millis = Millis(u64::MAX);
 impl Apply<'_> {
     /// Ranks an instance among the holders of each license that can end.
     pub fn rank(&self, instance: &mut Instance) {
-        let ends = |id| self.state.has_orders() && self.state.license(id).is_some_and(|license| license.policy.ends());
+        let ends = |id| self.state.license(id).is_some_and(|license| license.policy.ends());
         let claims = instance.usage.iter().filter(|(id, _)| ends(*id)).map(|&(license, count)| {
             let known = instance.claim(license).filter(|known| known.count >= count);
             let sharer = self.state.sharer(instance, license);

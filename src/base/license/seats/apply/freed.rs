@@ -50,9 +50,6 @@ impl State {
 impl Apply<'_> {
     /// Records that an administrator has caused the loss of a seat.
     pub(super) fn mark_freed(&mut self, id: InstanceId, license: LicenseId) {
-        if !self.state.has_freed_seats() {
-            return;
-        }
         let Some((instance, license)) = self.state.instance(id).zip(self.state.license(license)) else { return };
         let mut instance = instance.clone();
         if let Some(LastRequest { answer: LastAnswer::Authorized { refused, .. }, .. }) = &mut instance.last_request {

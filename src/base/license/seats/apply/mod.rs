@@ -53,9 +53,7 @@ impl Apply<'_> {
                 summed: Millis(0),
             };
             let mut seat = known.filter(|seat| seat.until.is_none()).unwrap_or(new);
-            if self.state.has_orders() {
-                seat.lease_seconds = seat.lease_seconds.max(lease_seconds);
-            }
+            seat.lease_seconds = seat.lease_seconds.max(lease_seconds);
             Some(Seat { unconfirmed: seat.unconfirmed && named.iter().all(|(tag, _)| *tag != license.tag), ..seat })
         });
         instance.seats = seats.collect();
@@ -122,7 +120,7 @@ impl Apply<'_> {
 
     /// Records for the vendor that an administrator has overridden a limit.
     fn note_freed_early(&mut self, holder: &Instance, id: LicenseId) {
-        let limited = |license: &&License| self.state.has_orders() && license.policy.over_use != OverUse::Allow;
+        let limited = |license: &&License| license.policy.over_use != OverUse::Allow;
         let Some(License { account, name, .. }) = self.state.license(id).filter(limited) else { return };
         let (account, count) = (*account, holder.count(id));
         let values = EventValues::LicenseFreedEarly { product: holder.into(), license: Text::new(name), count };
@@ -134,9 +132,6 @@ impl Apply<'_> {
     /// Data was lost, so the known holders may not be the real ones. These take their seats again within one lease.
     pub fn forget_seats(&mut self) {
         self.alert_borrowed();
-        if !self.state.has_policies() {
-            return;
-        }
         // Also without seats: the lost data may have had the first license with a lease.
         self.state.meta.seats_forgotten = self.now;
         if self.state.licenses.values().all(|license| license.policy.lease_seconds == 0) {

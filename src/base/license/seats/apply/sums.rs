@@ -3,7 +3,6 @@
 use crate::allocation::SeatRule;
 use crate::basics::{LicenseId, Millis};
 use crate::demand::HoldEnding;
-use crate::frozen::version_9;
 use crate::pools::MAX_USAGE_DAYS;
 use crate::products::Instance;
 use crate::seats::{MAX_SEAT_SUMS, SEAT_USERS_PER_DAY, Seat, SeatUse};
@@ -12,9 +11,6 @@ use crate::state::Apply;
 impl Apply<'_> {
     /// Ends the holds of `old` that `new` does not have in the same way.
     pub fn sum_seats(&mut self, old: &Instance, new: &mut Instance) {
-        if !self.state.has_seat_history() {
-            return version_9::sum_seats(self, old, new);
-        }
         let has_same_name = |rule| old.name_for(rule) == new.name_for(rule);
         let is_same_holder = old.va == new.va && has_same_name(SeatRule::Cap) && has_same_name(SeatRule::Reservation);
         for seat in old.seats.iter() {
@@ -38,9 +34,6 @@ impl Apply<'_> {
 
     /// Ends the holds of a removed instance. Borrowed seats stay in use.
     pub fn sum_last_seats(&mut self, removed: &Instance, ending: HoldEnding) {
-        if !self.state.has_seat_history() {
-            return version_9::sum_seats(self, removed, &mut Instance::default());
-        }
         removed.leased().for_each(|seat| self.end_hold(removed, seat, false, ending));
         self.forget_hold_notes(removed);
     }
@@ -52,10 +45,6 @@ impl Apply<'_> {
         for day in first..=end.0 / Millis::DAY {
             let start = Millis(day * Millis::DAY);
             let period = start..start.plus(Millis::DAY).min(end);
-            if !self.state.has_seat_history() {
-                self.add_use(holder.unsummed(seat, period));
-                continue;
-            }
             // The hold that ends last pays for the time that several share.
             let more = self.state.unshared_use(holder, seat, period, |_| true);
             self.sum_groups((holder.va, seat.license), day, &self.state.group_names(holder), more.held);
@@ -80,9 +69,8 @@ impl Apply<'_> {
     /// Removes the oldest sum if it is too old, or there are too many. Returns whether it did.
     pub fn forget_seat_use(&mut self) -> bool {
         let first_day = (self.state.meta.confirmed().0 / Millis::DAY).saturating_sub(MAX_USAGE_DAYS as u64);
-        let limit = if self.state.has_seat_history() { MAX_SEAT_SUMS } else { version_9::MAX_SEAT_SUMS };
         let sums = &mut self.state.seat_use;
-        let is_due = sums.get_min().is_some_and(|(_, sum)| sum.day < first_day || sums.len() > limit);
+        let is_due = sums.get_min().is_some_and(|(_, sum)| sum.day < first_day || sums.len() > MAX_SEAT_SUMS);
         is_due && sums.remove_first(self.changes).is_some()
     }
 }

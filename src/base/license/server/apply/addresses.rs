@@ -10,9 +10,6 @@ use crate::state::{Apply, Done, Outcome};
 impl Apply<'_> {
     /// Call it after a change of the members or the settings.
     pub fn note_product_hosts(&mut self) {
-        if !self.state.has_product_addresses() {
-            return;
-        }
         let hosts = self.state.product_hosts();
         if hosts.is_empty() || self.state.host_periods.rows().next_back().is_some_and(|last| last.hosts == hosts) {
             return;

@@ -14,7 +14,7 @@ impl Apply<'_> {
     pub fn take_time(&mut self, stamp: Stamp) {
         let ahead = stamp.wall.0.saturating_sub(self.now.0);
         let doubted = self.state.meta.clock_ahead > 0;
-        if self.state.has_confirmed_time() {
+        if self.state.is_upgraded() {
             self.note_unconfirmed(stamp);
         }
         let meta = &mut self.state.meta;

@@ -8,14 +8,30 @@ mod rewind;
 use super::settings::check_settings;
 use super::{LIVES, MAX_MEMBERS, MAX_NAMED_SETTINGS, MAX_ROLE_CHANGES, Member, Retirement, RoleChange, Settings};
 use crate::access::{Role, User};
-use crate::basics::{MAX_NAME, MAX_TEXT, Reason, VendorId, inputs, refuse};
+use crate::basics::{MAX_NAME, MAX_TEXT, Reason, Refusal, VendorId, inputs, refuse};
+use crate::frozen::version_11;
 use crate::history::Severity;
 use crate::messages::{EventValues, Text};
 use crate::state::{Apply, Done, Outcome};
+use crate::version::{DATA_VERSION, OLDEST_DATA_VERSION};
 use std::sync::Arc;
 
 impl Apply<'_> {
-    pub fn initialize(&mut self, server_uid: &str, administrator: &User) -> Done {
+    pub fn initialize(&mut self, server_uid: &str, administrator: &User, data_version: u64) -> Done {
+        if !(OLDEST_DATA_VERSION..=DATA_VERSION).contains(&data_version) {
+            return Err(refuse(Reason::Invalid, format!("A server cannot begin with data version {data_version}.")));
+        }
+        self.take_identity(server_uid, administrator)?;
+        self.state.meta.data_version = data_version;
+        self.inform(
+            None,
+            EventValues::Initialized { server: Text::new(server_uid), administrator: Text::new(&administrator.name) },
+        );
+        Ok(Outcome::Done)
+    }
+
+    /// Stores the identity of a new server, and its first administrator.
+    pub fn take_identity(&mut self, server_uid: &str, administrator: &User) -> Result<(), Refusal> {
         if self.state.is_initialized() {
             return Err(refuse(Reason::State, "This server is already initialised."));
         }
@@ -30,10 +46,23 @@ impl Apply<'_> {
         self.store_user(User { created: self.now, password_changed: self.now, totp: None, ..administrator.clone() });
         // So that images and snapshots have every record from the beginning.
         self.edit_settings();
-        self.inform(
-            None,
-            EventValues::Initialized { server: Text::new(server_uid), administrator: Text::new(&administrator.name) },
-        );
+        Ok(())
+    }
+
+    /// Finishes an upgrade.
+    pub fn use_data_version(&mut self, version: u64) -> Done {
+        if version <= self.state.data_version() {
+            return Ok(Outcome::Done);
+        }
+        let was_upgraded = self.state.is_upgraded();
+        self.state.meta.data_version = version;
+        if !was_upgraded && self.state.is_upgraded() {
+            version_11::convert(self);
+        }
+        // A server without members has no data yet that an older version could have read.
+        if !self.state.members.is_empty() {
+            self.inform(None, EventValues::UpgradeFinished { data_version: version });
+        }
         Ok(Outcome::Done)
     }
 
@@ -100,11 +129,7 @@ impl Apply<'_> {
     }
 
     pub fn note_gap(&mut self, term: u64, gap_ms: u64) -> Done {
-        let found = {
-            let mut of_term = self.state.role_changes.rows().filter(|change| change.term == term);
-            if self.state.has_interruptions() { of_term.next_back().cloned() } else { of_term.next().cloned() }
-        };
-        let Some(change) = found else {
+        let Some(change) = self.state.role_changes.rows().rfind(|change| change.term == term).cloned() else {
             return Err(refuse(Reason::NotFound, format!("No node became active in term {term}.")));
         };
         self.state.role_changes.put(RoleChange { gap_ms, ..change }, self.changes);

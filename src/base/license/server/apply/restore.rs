@@ -27,7 +27,7 @@ impl State {
 impl Apply<'_> {
     fn restore(&mut self, mark: u64, member: Member) {
         self.skip(RESTORED_IDS);
-        if self.state.has_confirmed_time() {
+        if self.state.is_upgraded() {
             self.state.meta.skip_to(self.now);
         }
         let meta = &mut self.state.meta;

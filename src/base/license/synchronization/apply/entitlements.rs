@@ -3,21 +3,21 @@
 use crate::accounts::AccountStatus;
 use crate::alerts::AlertKind;
 use crate::basics::{AccountId, LicenseId, Millis, Reason, Refusal, VirtualAccountId, inputs, refuse};
-use crate::command::{Command, CommandOptions};
+use crate::command::Command;
 use crate::messages::EventValues;
 use crate::pools::substitution_groups;
 use crate::state::{Apply, Done, Outcome, State};
 use crate::synchronization::SYNC_DUE;
 use crate::terms::{
-    Entitlement, License, MAX_LICENSES_PER_ACCOUNT, MAX_OPEN_TERMS, MAX_TERMS, Term, check_entitlements, check_proofs,
-    check_term_ends, normal, share_terms,
+    Entitlement, License, MAX_LICENSES_PER_ACCOUNT, MAX_OPEN_TERMS, Proofs, Term, TermEnds, check_entitlements,
+    check_proofs, check_term_ends, normal, share_terms,
 };
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 impl Apply<'_> {
     pub fn check_entitlements(&self, id: AccountId, entitlements: &[Entitlement]) -> Result<(), Refusal> {
-        check_entitlements(entitlements, if self.state.has_orders() { MAX_OPEN_TERMS } else { MAX_TERMS })?;
+        check_entitlements(entitlements, MAX_OPEN_TERMS)?;
         let known = self.state.licenses(id).count();
         let new = entitlements.iter().filter(|e| self.state.license_by_tag(id, &e.tag).is_none()).count();
         if known + new > MAX_LICENSES_PER_ACCOUNT {
@@ -45,12 +45,9 @@ impl Apply<'_> {
         }
         self.former_graces.clear();
         self.substitute_anew(id, &released);
-        if self.state.has_pool_grace() {
-            let changed =
-                self.state.licenses(id).filter(|license| revisions.get(&license.id) != Some(&license.revision));
-            let tags: Vec<_> = changed.map(|license| license.tag.clone()).collect();
-            self.forget_denials(id, &tags);
-        }
+        let changed = self.state.licenses(id).filter(|license| revisions.get(&license.id) != Some(&license.revision));
+        let tags: Vec<_> = changed.map(|license| license.tag.clone()).collect();
+        self.forget_denials(id, &tags);
     }
 
     /// Connects the account's licenses by their current rules. Returns the licenses that were connected before.
@@ -94,19 +91,17 @@ impl Apply<'_> {
             // Other ends can move the day on which products stop, so that day counts as not announced.
             let announced = |known: &License| if known.ends == license.ends { known.policy.grace() } else { 0 };
             self.former_graces.extend(known.map(|known| (known.id, announced(&known))));
-            license.revision += u64::from(self.state.has_orders());
+            license.revision += 1;
             self.state.index.licenses.entry(account).or_default().insert(license.tag.clone(), license.id);
             self.state.licenses.put(license, self.changes);
         }
     }
 
     /// Carries out a response of central. Older proofs would contradict it, so they do not stay.
-    pub fn take_response(&mut self, account: AccountId, command: &Command, options: &CommandOptions) -> Done {
-        let proofs = &options.proofs;
-        check_term_ends(&options.term_ends)?;
+    pub fn take_response(&mut self, account: AccountId, command: &Command, proofs: &Proofs, ends: &TermEnds) -> Done {
+        check_term_ends(ends)?;
         check_proofs(proofs)?;
-        self.term_ends = options.term_ends.clone();
-        self.lost_after = options.lost_after;
+        self.term_ends = ends.clone();
         let outcome = match command {
             Command::ActivateAccount { .. } => self.activate_account(command)?,
             _ => self.complete_sync(command)?,
@@ -137,7 +132,7 @@ impl Apply<'_> {
         let terms = |va: &VirtualAccountId| self.state.pool(*va, license).map(|pool| pool.terms.clone());
         let held: Vec<_> = vas.iter().map(|va| terms(va).unwrap_or_default()).collect();
         let shared = share(self.state, held.clone());
-        if shared != held && self.state.has_orders() {
+        if shared != held {
             // A term that was cancelled before its start is simply missing, although it has started here.
             for (va, new) in vas.iter().zip(&shared) {
                 let start = self.state.pool(*va, license).and_then(|old| old.cancelled_start(new, last_sync, self.now));
@@ -151,7 +146,7 @@ impl Apply<'_> {
     }
 
     pub fn activate_account(&mut self, command: &Command) -> Done {
-        let Command::ActivateAccount { account, ca_chain, signer_cert, entitlements, response, signed } = command
+        let Command::ActivateAccount { account, ca_chain, signer_cert, entitlements, response, signed, .. } = command
         else {
             unreachable!("dispatched by carry_out")
         };

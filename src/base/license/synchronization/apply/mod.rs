@@ -104,7 +104,17 @@ impl Apply<'_> {
     }
 
     pub fn complete_sync(&mut self, command: &Command) -> Done {
-        let Command::CompleteSync { account: id, seq, entitlements, response, signed, certified, receipts } = command
+        let Command::CompleteSync {
+            account: id,
+            seq,
+            entitlements,
+            response,
+            signed,
+            certified,
+            receipts,
+            lost_after,
+            ..
+        } = command
         else {
             unreachable!("dispatched by carry_out")
         };
@@ -122,7 +132,7 @@ impl Apply<'_> {
         }
         let conversions = outstanding.conversions.clone();
         self.take_verdicts(id, &conversions, &receipts.conversions);
-        if let Some(after) = self.lost_after {
+        if let Some(after) = *lost_after {
             self.lose_usage(id, after);
         }
         let acknowledged = self.acknowledge_records(id, seq, &receipts.totals);
@@ -244,12 +254,11 @@ impl Apply<'_> {
             }
             let mut again = false;
             let mut extension = 0;
-            let can_be_extended = self.state.has_deadline_alerts();
             self.change_account(id, |account| {
                 let sync = &mut account.sync;
                 again = sync.overdue;
                 (sync.overdue, sync.dropped) = (true, again);
-                if let Some((due, last)) = sync.due.zip(sync.last_success).filter(|_| can_be_extended) {
+                if let Some((due, last)) = sync.due.zip(sync.last_success) {
                     extension = due.0.saturating_sub(last.plus(SYNC_DUE).0) / Millis::DAY;
                 }
             });

@@ -89,7 +89,7 @@ impl<'a> Pair<'a> {
             has_fence: config.fence.is_some(),
             leads,
             follows_peer: replica.last_elected() == Some(peer.id),
-            is_upgraded: self.local.state().has_short_takeover(),
+            is_upgraded: self.local.state().is_upgraded(),
             is_leader,
             has_lower_id: this.id < peer.id,
             // A standby in the middle of a change may have missed its last entry.

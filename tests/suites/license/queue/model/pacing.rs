@@ -76,13 +76,16 @@ fn crowded(mut farm: Farm, obstacles: &[Obstacle]) -> Farm {
     for (n, (sender, counts)) in holders.into_iter().enumerate() {
         assert_eq!(farm.request(n, counts, sender, false).held, counts, "{obstacles:?}");
     }
-    // Bob is last only if the crowd and he have lined up before users took turns.
     let crowd = (0..CROWD).map(|n| obstacles[n % obstacles.len()].job(n / obstacles.len()));
     for (n, (user, counts)) in (HOLDERS..).zip(crowd.chain([("bob", [1, 0, 0])])) {
+        if n == BOBS_JOB {
+            // Bob is last only if the crowd has lined up before users took turns.
+            let older = farm.server.state.records().filter(|(_, record)| !matches!(record, Record::WaitTurn(_)));
+            farm.server.state = State::from_records(Vec::from_iter(older));
+        }
         let response = farm.request(n, counts, Sender { waits: true, ..once(user) }, false);
         assert_matches!(response.denials[0], Some(Denial::Queued { .. }), "{obstacles:?}, job {n}: {response:?}");
     }
-    farm.run(Command::UseDataVersion { version: DATA_VERSION });
     farm.allocate(0, RuleKind::Deny, &RuleTarget::User("dan".into()), Some(0));
     farm
 }
@@ -111,7 +114,7 @@ fn check(farm: &Farm, obstacles: &[Obstacle]) {
 
 #[test]
 fn the_only_job_that_may_take_a_freed_seat_is_notified_behind_200_that_may_not() {
-    let farm = Farm { checks: false, ..Farm::empty(10, BOBS_JOB + 1) };
+    let farm = Farm { checks: false, ..Farm::empty(DATA_VERSION, BOBS_JOB + 1) };
     let tries_all = std::env::var_os("LICRAFT_TEST_ALL").is_some();
     for set in 1..1_usize << OBSTACLES.len() {
         let chosen = OBSTACLES.into_iter().enumerate().filter(|(n, _)| (set >> n) & 1 == 1);

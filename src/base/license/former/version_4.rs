@@ -1,15 +1,23 @@
-//! The queue of data version 4, which keeps free seats for every waiter. It serves until an upgrade is finished.
+//! The queue of data version 4, which keeps free seats for every waiter.
 
+use super::version_5;
 use crate::allocation::{RuleKind, RuleTarget, SeatRule};
 use crate::basics::{AccountId, Denial, LicenseId, Millis, RefusedLicense, VirtualAccountId};
 use crate::pools::Pool;
 use crate::products::{Counts, Instance, Sender};
 use crate::queue::{Admission, Entry, MAX_WAITERS, Spot, WaitPart};
-use crate::state::{Apply, State};
+use crate::state::{Apply, Overrides, State};
 use std::collections::BTreeMap;
 
+pub const RULES: Overrides = Overrides {
+    use_with_queue: Some(use_licenses),
+    left_by_queue: Some(left_by_queue),
+    borrowing_delays_queue: Some(|| false),
+    ..version_5::RULES
+};
+
 /// Changes the usage of an instance, unless it must wait.
-pub fn use_licenses(
+fn use_licenses(
     apply: &mut Apply<'_>,
     instance: &mut Instance,
     account: AccountId,
@@ -78,7 +86,7 @@ fn only_lacks_seats(apply: &Apply<'_>, instance: &Instance, wanted: &Counts, sen
 }
 
 /// Whether these counts are not free now, but will be when others have finished.
-pub fn must_wait(state: &State, instance: &Instance, counts: &[(LicenseId, u64)], now: Millis) -> bool {
+fn must_wait(state: &State, instance: &Instance, counts: &[(LicenseId, u64)], now: Millis) -> bool {
     let short = |&(id, count): &(LicenseId, u64)| {
         let Some(license) = state.license(id).filter(|license| license.policy.lease_seconds > 0) else {
             return false;
@@ -111,8 +119,15 @@ fn can_have(state: &State, instance: &Instance, license: LicenseId, count: u64) 
         && user_cap(state, instance, license).is_none_or(|cap| count <= cap)
 }
 
+/// Today's caller skips the reservations while there is plenty, but here the waiters come out of what they leave.
+fn left_by_queue(state: &State, instance: &Instance, id: LicenseId, free: u64) -> u64 {
+    let all = state.license(id).zip(state.free(instance.va, id));
+    let unreserved = all.map(|(license, all)| state.unreserved(instance, license, all));
+    after_queue(state, instance, id, unreserved.map_or(free, |unreserved| unreserved.min(free)))
+}
+
 /// How many of the `free` licenses the earlier waiters leave for an instance.
-pub fn after_queue(state: &State, instance: &Instance, license: LicenseId, free: u64) -> u64 {
+fn after_queue(state: &State, instance: &Instance, license: LicenseId, free: u64) -> u64 {
     if free == 0 || state.waiters.is_empty() {
         return free;
     }
@@ -161,7 +176,7 @@ fn after_line(state: &State, instance: &Instance, license: LicenseId, free: u64)
     below_cap.into_iter().fold(common + own(&reserved), u64::min)
 }
 
-pub fn reservations(state: &State, va: VirtualAccountId, license: LicenseId) -> impl Iterator<Item = (&str, u64)> {
+fn reservations(state: &State, va: VirtualAccountId, license: LicenseId) -> impl Iterator<Item = (&str, u64)> {
     let rules = state.rules(va, license).into_iter().flat_map(|rules| rules.of(RuleKind::Reserve));
     rules.map(|rule| (rule.name.as_str(), rule.count))
 }

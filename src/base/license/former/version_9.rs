@@ -1,15 +1,98 @@
 //! The rules that data version 10 has replaced.
 
-use super::version_8;
-use crate::allocation::SeatRule;
-use crate::basics::{AccountId, LicenseId, Millis, PoolKey, VirtualAccountId};
+use super::version_10;
+use crate::allocation::Reservations;
+use crate::basics::{Denial, InstanceId, LicenseId, Millis, VendorId, VirtualAccountId};
+use crate::command::Command;
 use crate::pools::Pool;
-use crate::products::Instance;
-use crate::seats::Seat;
-use crate::state::{Apply, State};
-use crate::terms::{License, RENEWAL_GAP, Term, normal};
+use crate::products::{Instance, LastAnswer, LastRequest};
+use crate::state::{Apply, Done, Overrides, State};
+use crate::terms::{License, RENEWAL_GAP, Term, normal, recognize_known, recognize_replayed};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
+
+pub const RULES: Overrides = Overrides {
+    carry_out: Some(carry_out),
+    share_terms: Some(share_terms),
+    place_renewals: Some(|places, new, _| place_renewals(places, new)),
+    // Every term has the policy's grace period, and borrowing does not reach into it.
+    grace_ends: Some(|state, va, license, rank| {
+        Some(state.allowed_until(va, license, rank)?.plus(license.policy.grace()))
+    }),
+    borrowable_until: Some(State::allowed_until),
+    shortage_by_term: Some(shortage_by_term),
+    shortage_began: Some(|apply, va, license| {
+        earliest_date(apply, va, license, || date_of_changes(apply, va, license))
+    }),
+    note_grant: Some(date_grant),
+    reservations_with: Some(reservations_with),
+    ..version_10::RULES
+};
+
+pub fn carry_out(apply: &mut Apply<'_>, command: &Command) -> Done {
+    match command {
+        // No license requires a release date, and a missing one is before all others.
+        Command::Numbered { sender, .. } if sender.release_date.is_empty() => {
+            let mut dated = command.clone();
+            if let Command::Numbered { sender, .. } = &mut dated {
+                sender.release_date = "1970-01-01".into();
+            }
+            version_10::carry_out(apply, &dated)
+        }
+        Command::FreeSeat { instance, .. } => {
+            version_10::carry_out(apply, command).inspect(|_| unmark(apply, *instance))
+        }
+        // Every vendor learns of the demand.
+        Command::SetVendor { .. } | Command::SetSettings { .. } => {
+            let had_record = apply.state.vendors.contains_key(&VendorId::FIRST);
+            let outcome = version_10::carry_out(apply, command);
+            if !had_record && matches!(command, Command::SetSettings { .. }) {
+                apply.state.vendors.remove(&VendorId::FIRST, apply.changes);
+            }
+            apply.state.vendors.revise(apply.changes, |vendor| vendor.hides_demand = false);
+            outcome
+        }
+        command => version_10::carry_out(apply, command),
+    }
+}
+
+/// A product can take a freed seat again at once.
+fn unmark(apply: &mut Apply<'_>, id: InstanceId) {
+    let Some(mut instance) = apply.state.instance(id).cloned() else { return };
+    if let Some(LastRequest { answer: LastAnswer::Authorized { refused, .. }, .. }) = &mut instance.last_request {
+        let mut denials = refused.to_vec();
+        for denial in denials.iter_mut().filter(|denial| matches!(denial.reason, Denial::FreedByAdministrator { .. })) {
+            denial.reason = Denial::SeatFreed;
+        }
+        *refused = denials.into();
+    }
+    apply.put_instance(instance);
+}
+
+/// Each instance counts in a reservation, even if it shares its license with others.
+fn reservations_with(state: &State, instance: &Instance, license: LicenseId) -> Option<Reservations> {
+    let pool = (instance.va, license);
+    let mut reservations = state.index.holders.reservations(pool)?.clone();
+    for sharers in state.index.holders.sharers_in(pool) {
+        sharers.remove_from(&mut reservations);
+        for ((count, targets), instances) in &sharers.0 {
+            reservations.adjust(targets.iter().cloned(), 0, count * instances);
+        }
+    }
+    if let Some(stored) = state.instance(instance.id) {
+        reservations.adjust(stored.targets(), stored.count(license), 0);
+        reservations.adjust(instance.targets(), 0, instance.count(license));
+    }
+    Some(reservations)
+}
+
+/// A renewal shrinks in the last place, wherever its previous term was reduced.
+fn share_terms(state: &State, mut held: Vec<Vec<Term>>, mut terms: Vec<Term>) -> Vec<Vec<Term>> {
+    let known = recognize_known(&mut held, &mut terms);
+    let replayed = recognize_replayed(&mut held, &mut terms, state.now());
+    let kept = known.into_iter().zip(replayed).map(|(known, replayed)| normal([known, replayed].concat()));
+    place_renewals(kept.collect(), terms)
+}
 
 /// An order that starts in the gap before a renewal takes the places, and the renewal goes to the last one.
 pub fn place_renewals(mut places: Vec<Vec<Term>>, new: Vec<Term>) -> Vec<Vec<Term>> {
@@ -45,17 +128,19 @@ pub fn place_renewals(mut places: Vec<Vec<Term>>, new: Vec<Term>) -> Vec<Vec<Ter
 }
 
 /// A shortage has one stored date, which only moves back: a refund can be older than the shortage.
-pub fn shortage_began(apply: &Apply<'_>, va: VirtualAccountId, license: LicenseId) -> Option<Millis> {
+pub fn earliest_date(
+    apply: &Apply<'_>,
+    va: VirtualAccountId,
+    license: LicenseId,
+    new: impl FnOnce() -> Millis,
+) -> Option<Millis> {
     let pool = apply.state.pool(va, license).filter(|pool| pool.shortage() > 0)?;
-    pool.out_of_compliance_since.into_iter().chain([date_of_changes(apply, va, license)]).min()
+    pool.out_of_compliance_since.into_iter().chain([new()]).min()
 }
 
 /// The date of a shortage that the unsettled changes have caused.
 fn date_of_changes(apply: &Apply<'_>, va: VirtualAccountId, license: LicenseId) -> Millis {
     let state = &*apply.state;
-    if !state.has_exact_grace() {
-        return version_8::shortage_began(apply, va, license);
-    }
     let ends = || apply.learned_ends(va, license);
     // Of several ends, a later one may only have added to the shortage.
     let cause = |last| {
@@ -70,7 +155,7 @@ fn date_of_changes(apply: &Apply<'_>, va: VirtualAccountId, license: LicenseId) 
 }
 
 /// Each start begins a new shortage, which must not begin a new grace period.
-pub fn date_grant(apply: &mut Apply<'_>, va: VirtualAccountId, id: LicenseId) {
+fn date_grant(apply: &mut Apply<'_>, va: VirtualAccountId, id: LicenseId) {
     let Some(license) = apply.state.license(id) else { return };
     apply.ended.extend(grace_began(apply.state, va, license).map(|at| (va, id, at)));
     if !apply.state.connected(id).is_empty() {
@@ -106,9 +191,6 @@ fn unpaid_since<'a>(
     grace: u64,
     pools: impl Iterator<Item = &'a Pool>,
 ) -> Option<Millis> {
-    if !state.has_exact_grace() {
-        return version_8::unpaid_since(state, va, license, grace, pools);
-    }
     let now = state.meta.expiry;
     let coverage = state.present_coverage(va, license.id);
     if coverage.is_enough {
@@ -132,11 +214,10 @@ fn fits_grace(state: &State, va: VirtualAccountId, license: &License, grace: u64
 }
 
 /// The part of a shortage that the end of a term has caused, and no transfer of it or of its renewal.
-pub fn shortage_by_term(state: &State, account: AccountId, pool: &Pool) -> u64 {
-    if !state.has_orders() {
+fn shortage_by_term(state: &State, pool: &Pool) -> u64 {
+    let Some((since, &License { account, .. })) = pool.out_of_compliance_since.zip(state.license(pool.license)) else {
         return 0;
-    }
-    let Some(since) = pool.out_of_compliance_since else { return 0 };
+    };
     let (now, group) = (state.meta.expiry, &[vec![pool.license], state.lenders(pool.license)].concat());
     let terms = |va| group.iter().filter_map(move |id| state.pool(va, *id)).flat_map(|pool| &pool.terms);
     let renewed_elsewhere = |term: &Term| {
@@ -151,29 +232,4 @@ pub fn shortage_by_term(state: &State, account: AccountId, pool: &Pool) -> u64 {
     let lost: u64 = ended.map(|term| term.quantity.saturating_sub(renewed_elsewhere(term))).sum();
     let new: u64 = terms(pool.va).filter(|term| (since..=now).contains(&term.start)).map(|term| term.quantity).sum();
     lost.saturating_sub(new).min(pool.shortage())
-}
-
-pub const MAX_SEAT_SUMS: usize = 100_000;
-
-/// Any change sums all seats with a lease. Borrowed seats count for nothing.
-pub fn sum_seats(apply: &mut Apply<'_>, old: &Instance, new: &mut Instance) {
-    let same = |rule| old.name_for(rule) == new.name_for(rule);
-    let unchanged = (old.va, &old.usage, &old.seats) == (new.va, &new.usage, &new.seats);
-    if !apply.state.has_orders() || unchanged && same(SeatRule::Cap) && same(SeatRule::Reservation) {
-        return;
-    }
-    old.leased().for_each(|seat| apply.sum_seat(old, seat, apply.now));
-    new.seats = new.seats.iter().map(|seat| Seat { summed: apply.now, ..*seat }).collect();
-}
-
-/// The demand log of a pool is short, and a busy pool pushes out the others.
-pub fn surplus_block(state: &State, pool: PoolKey) -> Option<u64> {
-    let own = state.index.demands.blocks.get(&pool)?;
-    if own.len() > 1_600 {
-        own.get_min().copied()
-    } else if state.demand_blocks.len() > 30_000 {
-        state.demand_blocks.keys().next().copied()
-    } else {
-        None
-    }
 }
