@@ -188,26 +188,7 @@ async fn create(args: CreateArgs, context: &Context) -> Result<(), CliError> {
 
 /// Creates the token, and prints the line that registers a product.
 async fn issue(asked: CreateTokenRequest, context: &Context) -> Result<(), CliError> {
-    let ephemeral = asked.ephemeral;
-    let no_expiry = asked.no_expiry;
-    let fixes_holder = !asked.user.is_empty() || !asked.group.is_empty();
-    let mut made = context.call(asked, TokensClient::create).await?;
-    // An older server ignores these fields.
-    let ignored = [
-        (fixes_holder && !made.fixes_holder, "a fixed user or group"),
-        (ephemeral && !made.ephemeral, "jobs"),
-        (no_expiry && made.expires.is_some(), "a token without an expiry"),
-    ];
-    if let Some((_, what)) = ignored.into_iter().find(|(is_ignored, _)| *is_ignored) {
-        let asked = TokenRef { id: made.id, ..Default::default() };
-        context.call(asked, TokensClient::revoke).await?;
-        return Err(
-            CliError::failed(format!("this server is too old for {what}")).hint("upgrade it: `licraft ha upgrade`")
-        );
-    }
-    if made.connection.is_empty() {
-        made.connection = agent::ConnectionString::new(&made.url, &made.ca, &made.token, ephemeral).to_string();
-    }
+    let made = context.call(asked, TokensClient::create).await?;
     match context.format {
         Format::Table => describe(&made),
         format => print_one(format, &Row::of(&made, &["id", "token", "expires", "url", "ca", "register"])),
@@ -216,10 +197,8 @@ async fn issue(asked: CreateTokenRequest, context: &Context) -> Result<(), CliEr
 }
 
 fn describe(made: &CreateTokenReply) {
-    // An older server sends neither the limits nor the variable.
-    let limits = if made.limits.is_empty() { "was created" } else { &made.limits };
-    put(&format!("Token {} {limits}.\n", made.id));
-    if !made.limits.is_empty() && made.expires.is_some() {
+    put(&format!("Token {} {}.\n", made.id, made.limits));
+    if made.expires.is_some() {
         put(&format!("To deploy it for longer, run `licraft token extend {} --no-expiry`.\n", made.id));
     }
     // The output of a script often ends in a log.
@@ -231,7 +210,7 @@ fn describe(made: &CreateTokenReply) {
         return;
     }
     let plain = agent::ConnectionString::VARIABLE;
-    let variable = if made.variable.is_empty() { plain } else { &made.variable };
+    let variable = &made.variable;
     put(&format!("Connection string for products and SDKs:\n{variable}={}\n\n", made.connection));
     if variable != plain {
         put(&format!("If the product does not find this variable, set {plain} instead.\n\n"));

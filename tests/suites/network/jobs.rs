@@ -340,7 +340,6 @@ fn release_0_1_says_what_it_lacks_and_its_agent_does_not_jump_the_queue() {
         farm.until("new.said", "newer than release 0.1");
     }
     assert_eq!(farm.start("new", "--dir own", "exit 3").code(), Some(3));
-    assert!(farm.cluster.ends(PRIMARY, &["token", "create", "--ephemeral"]).1.contains("too old"));
     drop(farm);
 
     let farm = Farm::new(Cluster::alone(), 1, 60, "--ephemeral");
