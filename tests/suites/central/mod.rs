@@ -536,9 +536,10 @@ async fn a_lost_response_is_repeated_with_the_same_bytes() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn another_node_continues_after_one_dies_at_any_step() {
     let central = Central::start().await;
-    // The steps are: create its key, approve, note the wait for the vendor, activate, begin, complete. The node dies
-    // before or after each of them.
-    for (round, (nth, after)) in (0..6).flat_map(|nth| [(nth, false), (nth, true)]).enumerate() {
+    // The node dies before or after each commit, until it has lived through a synchronization. The fourth one activates
+    // the account.
+    let mut numbers = Vec::new();
+    for (round, (nth, after)) in (0..).flat_map(|nth| [(nth, false), (nth, true)]).enumerate() {
         let virtual_account = format!("va {round}");
         let ledger = server(&format!("{round:032x}"), &central.url());
         let account = request_account(&ledger, "TEST", &virtual_account);
@@ -547,19 +548,21 @@ async fn another_node_continues_after_one_dies_at_any_step() {
         let first = node(&dying, &sealer, central.root());
         let approved = admit(&central.home(), &first, account).await;
         assert_eq!(approved.is_ok(), nth >= 4, "round {round}: {approved:?}");
-        if nth >= 4 {
-            first.synchronize(account, "admin").await.unwrap_err();
+        if nth >= 4 && first.synchronize(account, "admin").await.is_ok() {
+            break;
         }
         // The next node sees everything that was committed.
         let ledger = memory(State::clone(&dying.state()));
         let second = node(&ledger, &sealer, central.root());
         admit(&central.home(), &second, account).await.unwrap_or_else(|e| panic!("round {round}: {e}"));
         let done = second.synchronize(account, "admin").await.unwrap_or_else(|e| panic!("round {round}: {e}"));
-        let expected = if (nth, after) == (5, true) { 2 } else { 1 };
-        assert_eq!(done.seq, expected, "round {round}");
+        numbers.push(done.seq);
     }
+    // Only the last node has died after it had completed its synchronization.
+    assert_eq!(numbers.pop(), Some(2));
+    assert!(numbers.len() > 10 && numbers.iter().all(|number| *number == 1), "{numbers:?}");
     let rows = central.servers().await;
-    assert_eq!(rows.len(), 12);
+    assert_eq!(rows.len(), numbers.len() + 2);
     assert!(rows.iter().all(|r| r.status == "active"));
 }
 

@@ -39,7 +39,7 @@ fn each_release_that_has_pins_is_checked() {
 #[test]
 fn only_interfaces_of_the_last_release_are_withdrawn() {
     assert!(has_words("licraft seat list --va: repeats", "--va") && !has_words("licraft seat list --value", "--va"));
-    let pins = ["commands.txt", "central-openapi.txt"];
+    let pins = ["commands.txt", "central-openapi.txt", "grpc.txt"];
     let pinned: Facts = pins.iter().flat_map(|name| Release::last().facts(name)).collect();
     for words in withdrawn() {
         assert!(pinned.iter().any(|fact| has_words(fact, words)), "`{words}` is in none of {pins:?}");
