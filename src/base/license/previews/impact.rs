@@ -131,7 +131,7 @@ impl State {
     }
 }
 
-/// What [`Command::ApplyRules`] would do.
+/// What [`crate::Command::ApplyRules`] would do.
 pub struct RulePreview {
     pub after: State,
     /// Waiters first.
