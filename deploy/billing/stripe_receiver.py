@@ -21,7 +21,8 @@ from wsgiref.simple_server import make_server
 from wsgiref.types import StartResponse, WSGIEnvironment
 
 import stripe
-from stripe_state import CANCELLED, Billing, UnknownPrice, fetch, state_of
+from stripe_billing import Billing, Reader
+from stripe_state import CANCELLED, BadMetadata, state_of
 
 
 def required(name: str, meaning: str) -> str:
@@ -46,6 +47,8 @@ MAIL_FROM = required("MAIL_FROM", "the sender of invitations, or unset SMTP_HOST
 INVOICE_EVENTS = {"invoice.finalized", "invoice.paid", "invoice.voided", "invoice.marked_uncollectible"}
 # The key in a subscription's metadata that holds the ID of the invitation that the buyer has received.
 INVITATION_SENT = "licraft_invitation_sent"
+# The key in a subscription's metadata that names the site, for a customer who has several.
+SITE = "licraft_virtual_account"
 
 
 class ServiceError(Exception):
@@ -56,9 +59,9 @@ def log(message: str) -> None:
     print(message, file=sys.stderr, flush=True)
 
 
-def synchronize(subscription_id: str) -> None:
-    """Tells central what Stripe says about the subscription now. It is safe to repeat, even concurrently."""
-    billing = fetch(STRIPE, subscription_id)
+def synchronize(reader: Reader, subscription_id: str) -> None:
+    """Tells central what Stripe says about the subscription. It is safe to repeat, even concurrently."""
+    billing = reader.billing(subscription_id)
     state = state_of(billing)
     # An abandoned checkout must not create a customer. But what central has already granted must end.
     if state is None and call_central("GET", subscription_id) is None:
@@ -67,6 +70,7 @@ def synchronize(subscription_id: str) -> None:
         **(state or CANCELLED),
         "customer": billing.customer.id,
         "customer_name": getattr(billing.customer, "name", None),  # A deleted customer has only an ID.
+        "virtual_account": site_of(billing.subscription),
         "event_time": int(billing.now * 1000),
     }
     response = call_central("PUT", subscription_id, request)
@@ -74,6 +78,19 @@ def synchronize(subscription_id: str) -> None:
         log(f"{subscription_id}: {warning}")
     if response.get("invitation") and response["subscription"]["status"] == "active":
         invite_once(billing, response["invitation"])
+
+
+def site_of(subscription: stripe.Subscription) -> str | None:
+    """Only the first sale names the site. Otherwise, central would reject every renewal once the site is renamed."""
+    site: str | None = subscription.metadata.to_dict().get(SITE)
+    if site is None:
+        return None
+    known = call_central("GET", subscription.id)
+    if known is None:
+        return site
+    if (actual := known["subscription"]["orders"][0]["virtual_account"]) != site:
+        log(f"{subscription.id}: The licenses stay at the site {actual}, although `{SITE}` is {site}.")
+    return None
 
 
 def call_central(method: str, subscription_id: str, body: dict[str, Any] | None = None) -> Any:
@@ -128,11 +145,14 @@ def subscription_of(event: stripe.Event) -> str | None:
     subject: dict[str, Any] = event.data.to_dict()["object"]
     if event.type.startswith("customer.subscription."):
         return str(subject["id"])
-    if event.type in INVOICE_EVENTS:
-        # Before API version 2025-03-31.basil, the invoice itself has the field.
-        details: dict[str, Any] = (subject.get("parent") or {}).get("subscription_details") or subject
-        return details.get("subscription")
-    return None
+    if event.type not in INVOICE_EVENTS:
+        return None
+    # Only the original of a revised invoice is sure to name the subscription.
+    while previous := subject.get("from_invoice"):
+        subject = STRIPE.v1.invoices.retrieve(previous["invoice"]).to_dict()
+    # Before API version 2025-03-31.basil, the invoice itself has the field.
+    details: dict[str, Any] = (subject.get("parent") or {}).get("subscription_details") or subject
+    return details.get("subscription")
 
 
 def handle(body: bytes, signature: str | None) -> tuple[str, str]:
@@ -143,8 +163,8 @@ def handle(body: bytes, signature: str | None) -> tuple[str, str]:
         return "400 Bad Request", "This is not a snapshot event with a valid signature. Check STRIPE_WEBHOOK_SECRET."
     try:
         if subscription_id := subscription_of(event):
-            synchronize(subscription_id)
-    except UnknownPrice as error:
+            synchronize(Reader(STRIPE), subscription_id)
+    except BadMetadata as error:
         return "422 Unprocessable Content", str(error)
     except ServiceError as error:
         return "502 Bad Gateway", str(error)
@@ -162,21 +182,17 @@ def application(request: WSGIEnvironment, respond: StartResponse) -> list[bytes]
     return [text.encode()]
 
 
-def all_subscriptions() -> list[str]:
-    """Oldest first, as they were sold. Without the status `all`, Stripe would leave out the cancelled ones."""
-    try:
-        pages = STRIPE.v1.subscriptions.list({"status": "all", "limit": 100})
-        return [subscription.id for subscription in pages.auto_paging_iter()][::-1]
-    except stripe.StripeError as error:
-        sys.exit(f"Cannot list the subscriptions. If this persists, check STRIPE_API_KEY. {error}")
-
-
 def replay(subscription_ids: list[str]) -> int:
-    """Returns the exit status."""
+    """Synchronizes these subscriptions, or all if there are none. Returns the exit status."""
+    reader = Reader(STRIPE)
+    try:
+        subscription_ids = subscription_ids or reader.read_all()
+    except stripe.StripeError as error:
+        sys.exit(f"Cannot list the subscriptions and invoices. If this persists, check STRIPE_API_KEY. {error}")
     failures = 0
     for subscription_id in subscription_ids:
         try:
-            synchronize(subscription_id)
+            synchronize(reader, subscription_id)
         # Whatever is wrong with one subscription, the others must get their licenses.
         except Exception as error:  # noqa: BLE001
             log(f"{subscription_id} failed: {error}")
@@ -192,7 +208,7 @@ def main() -> None:
     replay_command.add_argument("ids", nargs="*", metavar="SUBSCRIPTION", help="default: all")
     arguments = parser.parse_args()
     if arguments.command == "replay":
-        sys.exit(replay(arguments.ids or all_subscriptions()))
+        sys.exit(replay(arguments.ids))
     with make_server("127.0.0.1", int(os.environ.get("PORT", "4242")), application) as server:
         print(f"Listening on http://127.0.0.1:{server.server_port}", flush=True)
         server.serve_forever()

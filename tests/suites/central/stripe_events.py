@@ -27,12 +27,16 @@ from urllib.request import Request, urlopen
 from stripe_api import API_KEY, HOUR, ApiError
 from stripe_stories import (
     BASE,
+    FLAT_TIER,
+    GRADUATED,
     LAB,
     METERED,
     STORIES,
     STRIPE,
     THE_YEAR,
+    VOLUME,
     YEARLY_BASE,
+    YEARLY_LAB,
     day,
     licensed,
     paid_year,
@@ -214,6 +218,39 @@ def check_price_without_key(url):
     expect(subscription, licensed(305, {"BASE": 60}))
 
 
+def check_unreadable_metadata(url):
+    for text in ['{"BASE": 1', '{"BASE": 0}', '{"BASE": "100"}', '{"BASE": true}', "{}"]:
+        with live(url):
+            subscription = paid_year()
+        status, reason = deliver(url, subscription.change({STRIPE.price(text, "year"): 1}).events[-1])
+        assert status == 422 and text in reason, (status, reason)
+        expect(subscription, THE_YEAR)
+
+    subscription.change({YEARLY_BASE: 50}).update(metadata={"licraft_paid_until": "12/31/2030"})
+    status, reason = deliver(url, subscription.events[-1])
+    assert status == 422 and "`licraft_paid_until`" in reason and "2030-12-31" in reason, (status, reason)
+    expect(subscription, THE_YEAR)
+
+
+def check_customer_with_two_sites(url):
+    def manage(*arguments):
+        command = [LICRAFT, "central", "customer", *arguments, "--dir", CENTRAL_DIR]
+        subprocess.run(command, check=True, capture_output=True)
+
+    subscription = subscribe(35).pay()
+    name = subscription.customer["name"]
+    sites = ["--virtual-account", "Berlin", "--virtual-account", "Paris"]
+    manage("create", name, "--external-id", subscription.customer["id"], *sites)
+    status, text = deliver(url, subscription.events[-1])
+    assert status == 502 and "2 virtual accounts" in text, (status, text)
+    with live(url):
+        subscription.update(metadata={"licraft_virtual_account": "Paris"})
+        assert in_central(subscription)["orders"][0]["virtual_account"] == "Paris"
+        manage("rename", name, "--virtual-account", "Paris", "Lyon")
+        subscription.renew().pay()
+    expect(subscription, licensed(25))
+
+
 def check_overlapping_fetches(url):
     """A fetch that has read the old plan reaches central after one that has read the new plan."""
     has_read_old_plan = threading.Event()
@@ -315,6 +352,27 @@ def check_replay_after_restore(url):
             assert in_central(renewed, restored) == before
 
 
+def check_reads_of_the_replay(_):
+    """Stripe allows every account 10,000 reads a month. The daily replay must leave half of them for events."""
+    STRIPE.subscriptions.clear()
+    many_tiers = STRIPE.price("BASE", "year", graduated=[(10, 900, 0), (20, 800, 0), (30, 700, 0), (None, 600, 0)])
+    long_invoice = dict.fromkeys([YEARLY_LAB, GRADUATED, VOLUME, FLAT_TIER, many_tiers], 60)
+    for number in range(200):
+        is_monthly = number % 4 == 0
+        quantities = {BASE: 10} if is_monthly else long_invoice if number % 10 == 1 else {YEARLY_BASE: 10}
+        subscription = subscribe(735, quantities).pay()
+        for _ in range(24 if is_monthly else 2):
+            subscription.renew().pay()
+
+    reads = []
+    count = hook("on_request", lambda method, path: reads.append(path))
+    with count, hook("longest_page", 100), hook("embedded_page", 10):
+        replay = run_receiver("replay")
+    assert (replay.returncode, replay.stdout) == (0, "Synchronized 200 of 200 subscriptions.\n"), replay.stdout
+    assert len(reads) * 31 <= 5000, f"one replay reads {len(reads)} times"
+    expect(subscription, licensed(360))
+
+
 def check_settings(_):
     result = run_receiver("replay", STRIPE_API_KEY="")
     assert result.returncode == 1 and result.stderr.startswith("The environment variable STRIPE_API_KEY"), result
@@ -327,10 +385,13 @@ CHECKS = [
     check_stories_late,
     check_rejected_events,
     check_price_without_key,
+    check_unreadable_metadata,
+    check_customer_with_two_sites,
     check_failure_of_stripe,
     check_overlapping_fetches,
     check_invitation,
     check_replay_after_restore,
+    check_reads_of_the_replay,
     check_settings,
 ]
 

@@ -19,6 +19,12 @@ YEARLY_LAB = STRIPE.price("LAB", "year")
 SUPPORT = STRIPE.price("none", "month")
 METERED = STRIPE.price(None, "month", "metered")
 METERED_LAB = STRIPE.price("LAB", "month", "metered")
+GRADUATED = STRIPE.price("BASE", "year", graduated=[(40, 10000, 0), (None, 8000, 0)])
+VOLUME = STRIPE.price("BASE", "year", volume=[(50, 10000, 0), (None, 9900, 20000)])
+FLAT_TIER = STRIPE.price("BASE", "year", graduated=[(50, 0, 400000), (None, 8000, 0)])
+PACK = STRIPE.price('{"BASE": 100}', "year")
+BUNDLE = STRIPE.price('{"BASE": 1, "LAB": 2}', "year")
+CLASSIC = {"type": "classic"}
 STORIES = []
 
 
@@ -31,9 +37,14 @@ def subscribe(days_ago, quantities=None, **options):
     return Subscription(STRIPE, YESTERDAY - days_ago * DAY, quantities or {BASE: 10}, **options)
 
 
-def paid_year():
+def paid_year(price=YEARLY_BASE):
     """50 seats, paid 60 days ago."""
-    return subscribe(60, {YEARLY_BASE: 50}).pay().wait(60 * DAY)
+    return subscribe(60, {price: 50}).pay().wait(60 * DAY)
+
+
+def moved_to_stripe(**options):
+    """50 seats, paid to another billing system 60 days ago."""
+    return subscribe(10, {YEARLY_BASE: 50}, backdate=50 * DAY, first_invoice=False, **options).wait(10 * DAY)
 
 
 def day(days):
@@ -239,7 +250,28 @@ def other_plan_fails():
 @story
 def small_payment_after_a_large_upgrade_has_failed():
     subscription = paid_year().change({YEARLY_BASE: 500}, invoice_now=True).fail().wait(HOUR)
-    return subscription.change({YEARLY_BASE: 501}, invoice_now=True).pay(), THE_YEAR
+    return subscription.change({YEARLY_BASE: 501}, invoice_now=True).pay(), licensed(305, {"BASE": 51})
+
+
+@story
+def other_plan_is_paid_after_a_large_upgrade_has_failed():
+    subscription = paid_year().change({YEARLY_BASE: 500}, invoice_now=True).fail().wait(HOUR)
+    return subscription.change({YEARLY_LAB: 500}, invoice_now=True), licensed(305, {"LAB": 50})
+
+
+def written_off_seat():
+    return paid_year().change({YEARLY_BASE: 51}, invoice_now=True).fail().write_off("user_forgiven").wait(HOUR)
+
+
+@story
+def upgrade_is_paid_after_a_seat_was_written_off():
+    return written_off_seat().change({YEARLY_BASE: 61}, invoice_now=True).pay(), licensed(305, {"BASE": 60})
+
+
+@story
+def upgrade_is_paid_after_a_written_off_seat_was_removed():
+    subscription = written_off_seat().change({YEARLY_BASE: 50}, prorate=False).wait(HOUR)
+    return subscription.change({YEARLY_BASE: 60}, invoice_now=True).pay(), licensed(305, {"BASE": 60})
 
 
 @story
@@ -271,6 +303,117 @@ def switch_to_monthly():
     return paid_year().change({BASE: 10}, invoice_now=True), licensed(30)
 
 
+# Tiers, packs and bundles
+
+
+@story
+def one_more_seat_fails_with_a_graduated_price():
+    return paid_year(GRADUATED).change({GRADUATED: 51}, invoice_now=True).fail(), THE_YEAR
+
+
+@story
+def one_more_seat_fails_with_a_volume_price():
+    return paid_year(VOLUME).change({VOLUME: 51}, invoice_now=True).fail(), THE_YEAR
+
+
+@story
+def one_more_seat_fails_with_a_flat_tier():
+    return paid_year(FLAT_TIER).change({FLAT_TIER: 51}, invoice_now=True).fail(), THE_YEAR
+
+
+@story
+def one_more_pack_fails():
+    subscription = subscribe(60, {PACK: 2, YEARLY_BASE: 5}).pay().wait(60 * DAY)
+    return subscription.change({PACK: 3, YEARLY_BASE: 5}, invoice_now=True).fail(), licensed(305, {"BASE": 205})
+
+
+@story
+def bundle():
+    return paid_year(BUNDLE), licensed(305, {"BASE": 50, "LAB": 100})
+
+
+# Backdated starts
+
+
+@story
+def one_more_seat_fails_after_a_move_to_stripe():
+    return moved_to_stripe(billing_mode=CLASSIC).change({YEARLY_BASE: 51}, invoice_now=True).fail(), THE_YEAR
+
+
+@story
+def one_more_seat_fails_and_no_invoice_shows_the_previous_quantity():
+    return moved_to_stripe().change({YEARLY_BASE: 51}, invoice_now=True).fail(), licensed(305, {"BASE": 51})
+
+
+@story
+def add_on_fails_after_a_move_to_stripe():
+    return moved_to_stripe().change({YEARLY_BASE: 50, YEARLY_LAB: 5}, invoice_now=True).fail(), THE_YEAR
+
+
+@story
+def new_billing_date_fails_after_a_move_to_stripe():
+    return moved_to_stripe(billing_mode=CLASSIC).change({YEARLY_BASE: 50}, restart=True).fail(), THE_YEAR
+
+
+@story
+def backdated_start_is_paid():
+    return subscribe(0, backdate=65 * DAY).pay(), licensed(25)
+
+
+@story
+def backdated_start_is_not_paid():
+    return subscribe(0, backdate=2 * MONTH, billing_mode=CLASSIC), None
+
+
+# Revisions, and payments outside Stripe
+
+
+def failed_renewal():
+    return subscribe(35).pay().renew().fail().wait(DAY)
+
+
+@story
+def revision_of_a_renewal_is_a_draft():
+    return failed_renewal().draft_revision(), in_grace(-5)
+
+
+@story
+def revision_of_a_renewal_is_open():
+    return subscribe(35).pay().renew().revise(), in_grace(-5)
+
+
+@story
+def revision_of_a_renewal_is_paid():
+    return failed_renewal().revise().pay(), licensed(25)
+
+
+@story
+def second_revision_is_paid_and_names_no_subscription():
+    subscription = failed_renewal().update(status="active")
+    return subscription.revise(names_subscription=False).wait(DAY).revise(names_subscription=False).pay(), licensed(25)
+
+
+@story
+def revision_of_an_upgrade_is_paid():
+    subscription = paid_year().change({YEARLY_BASE: 60}, invoice_now=True).fail().revise().pay()
+    return subscription, licensed(305, {"BASE": 60})
+
+
+@story
+def voided_renewal_is_paid_elsewhere():
+    return failed_renewal().void().update(metadata={"licraft_paid_until": day(25)}), licensed(25)
+
+
+@story
+def time_that_was_paid_elsewhere_has_passed():
+    return subscribe(5).pay().update(metadata={"licraft_paid_until": day(-40)}), licensed(25)
+
+
+@story
+def trial_covers_time_that_was_paid_elsewhere():
+    return subscribe(0, trial=100 * DAY, metadata={"licraft_paid_until": day(100)}), licensed(100)
+
+
 # Several intervals
 
 
@@ -297,8 +440,21 @@ def monthly_license_stays_unpaid_beside_yearly_seats():
 
 
 @story
+def monthly_license_is_paid_when_stripe_gives_up_on_a_yearly_seat():
+    subscription = subscribe(5, {LAB: 2, YEARLY_BASE: 10}).pay().wait(5 * DAY)
+    subscription.change({LAB: 2, YEARLY_BASE: 11}, invoice_now=True).fail().update(status="unpaid")
+    return subscription, licensed(360, {"BASE": 10, "LAB": 2})
+
+
+@story
 def monthly_license_is_paid_but_the_yearly_seats_are_not():
-    return subscribe(35, {SUPPORT: 1, LAB: 2, YEARLY_BASE: 10}).renew().pay(), None
+    return subscribe(35, {SUPPORT: 1, LAB: 2, YEARLY_BASE: 10}).renew().pay(), licensed(25, {"LAB": 2})
+
+
+@story
+def yearly_seat_is_paid_after_the_switch_to_yearly_has_failed():
+    subscription = subscribe(5).pay().wait(4 * DAY).change({YEARLY_BASE: 10}).fail().wait(DAY)
+    return subscription.change({YEARLY_BASE: 11}, invoice_now=True).pay(), licensed(25, {"BASE": 11})
 
 
 @story
