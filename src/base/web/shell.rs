@@ -23,6 +23,9 @@ pub struct Link {
     pub count: usize,
 }
 
+/// Says whether the user may use a button.
+pub type VerbFilter = Box<dyn Fn(&Verb) -> bool + Send + Sync>;
+
 #[derive(Default)]
 pub struct Shell {
     pub title: String,
@@ -33,6 +36,8 @@ pub struct Shell {
     pub lead: Cell,
     /// The buttons next to the title.
     pub verbs: Vec<Verb>,
+    /// [`Self::verbs`] and [`Self::table`] leave out the buttons that it rejects.
+    pub verb_filter: Option<VerbFilter>,
     /// The URL of the page's topic in the manual.
     pub help: String,
     pub server: String,
@@ -137,6 +142,9 @@ impl Shell {
 
     pub fn verbs(mut self, verbs: impl IntoIterator<Item = Verb>) -> Self {
         self.verbs.extend(verbs);
+        if let Some(filter) = &self.verb_filter {
+            self.verbs.retain(filter);
+        }
         self
     }
 
@@ -144,6 +152,9 @@ impl Shell {
         if table.asked.format == Format::Csv {
             self.body.file = Some(Box::new(table));
             return self;
+        }
+        if let Some(filter) = &self.verb_filter {
+            table.retain_verbs(filter);
         }
         self.body.printed |= table.asked.format == Format::Print;
         table.once.clone_from(&self.once);

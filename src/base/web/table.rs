@@ -355,6 +355,13 @@ impl Table {
         Self { rows: Vec::new(), total: 0, ..self }
     }
 
+    pub(crate) fn retain_verbs(&mut self, keep: impl Fn(&Verb) -> bool) {
+        for row in &mut self.rows {
+            row.verbs.retain(&keep);
+        }
+        self.tools.bulk.retain(&keep);
+    }
+
     /// The sentence for a table without rows.
     pub fn empty(mut self, sentence: &'static str) -> Self {
         self.tools.empty = sentence;
