@@ -5,7 +5,7 @@
 
 use anyhow::Context;
 use central::Service;
-use central::admin::{Caller, Reply, Request};
+use central::admin::{Caller, Reply, Request, Role};
 use central::import::{Import, Reading};
 use central::serve::{Running, start};
 use documents::{Der, Digest};
@@ -48,7 +48,13 @@ async fn central(dir: &Path, customers: usize) -> anyhow::Result<(Running, reqwe
     let password_hash = Passwords::default().hash("ann", PASSWORD.to_owned().into(), 8).await?;
     service.request(
         &caller,
-        Request::CreateUser { name: "ann".into(), smart_account: None, password_hash, must_change: false },
+        Request::CreateUser {
+            name: "ann".into(),
+            smart_account: None,
+            role: Role::Operator,
+            password_hash,
+            must_change: false,
+        },
     )?;
     let last_day = |n: usize| wall_clock()().plus((1 + n as u64 % 365) * Millis::DAY).day();
     let rows: String = (0..10 * customers).map(|n| format!("C{},I{n},S,S,1,{}\n", n / 10, last_day(n))).collect();

@@ -2,7 +2,7 @@
 
 pub use crate::access::{TokenRow, UserRow};
 pub use crate::api::{CustomerKey, Reply, Request};
-pub use crate::caller::Caller;
+pub use crate::caller::{Caller, Role};
 pub use crate::customers::{
     AccountRow, Balance, Customer, CustomerRow, Destination, Ending, Happening, OverUsed, RENEWAL_DAYS, Renewals,
 };

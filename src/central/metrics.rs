@@ -1,7 +1,8 @@
 //! `/metrics`. No label has the name of a customer, so the number of series stays small.
 
+use crate::api::Access;
 use crate::backups::last_backup;
-use crate::caller::{BillingToken, Caller};
+use crate::caller::Caller;
 use crate::events::list_webhooks;
 use crate::hosting::{hosting_cluster, pending_deliveries};
 use crate::local_copies::local_copy_failure;
@@ -25,10 +26,9 @@ pub const METRICS_PATH: &str = "/metrics";
 pub async fn metrics_page(
     State(shared): State<Shared>,
     caller: Option<Extension<Caller>>,
-    billing: Option<Extension<BillingToken>>,
     headers: HeaderMap,
 ) -> std::result::Result<Response, Problem> {
-    if billing.is_some() || caller.is_some_and(|caller| caller.smart_account.is_some()) {
+    if caller.is_some_and(|Extension(caller)| !Access::Operators.allows(&caller)) {
         return Err(RefusalReason::Denied.problem("the metrics need the token of an operator".to_owned()));
     }
     Ok(scraped(&headers, shared.metrics.openmetrics(shared.read(readings).await?)))

@@ -1,5 +1,6 @@
 //! The settings of central, and the key that seals their secrets.
 
+use crate::caller::Role;
 use crate::public_url::{PublicHost, keep_former_host, lines_of, note_removed_hosts, parse_hosts, public_host};
 use crate::refusal::{CentralError, Result, invalid, refused};
 use crate::store::{Change, HostingCluster, Snapshot, StoreError};
@@ -48,7 +49,7 @@ const ROLES: Setting = setting(
     "Role mappings",
     Input::Lines,
     "",
-    "one in each line: `GROUP => operator`; an LDAP group is its DN",
+    "one in each line: `GROUP => operator`, `seller` or `reader`; an LDAP group is its DN",
 );
 
 pub const GROUPS: [Group; 7] = [
@@ -215,12 +216,9 @@ pub fn move_logins(snapshot: &Snapshot, change: &mut Change) -> Result<()> {
     Ok(())
 }
 
-/// The vendor's directory has only the vendor's people, so it gives only this role.
-pub const OPERATOR: &str = "operator";
-
 fn check_rules(text: &str) -> std::result::Result<(), String> {
     rules(text).try_for_each(|rule| match rule? {
-        rule if rule.gives == OPERATOR => Ok(()),
-        rule => Err(format!("the role in `{}` is not {OPERATOR}", rule.line)),
+        rule if Role::named(rule.gives).is_some() => Ok(()),
+        rule => Err(format!("the role in `{}` is not operator, seller or reader", rule.line)),
     })
 }

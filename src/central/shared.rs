@@ -1,6 +1,6 @@
 //! What all entry points of a running central share: the service, its failure, and the limits for each source.
 
-use crate::api::{IdempotencyKey, Reply, Request, answer_for};
+use crate::api::{Access, IdempotencyKey, Reply, Request, answer_for};
 use crate::caller::Caller;
 use crate::jobs::{call_cluster, send_test_event};
 use crate::refusal::{CentralError, Refusal};
@@ -76,14 +76,16 @@ impl Shared {
 
     /// A step that must not be repeated after a crash commits its reply under `key` itself.
     async fn carry_out(&self, caller: Caller, request: Request, key: Option<IdempotencyKey>) -> Result<Reply, Problem> {
-        // It waits for another server, which nothing in the service may do.
-        if let (Request::TestWebhook { name }, None) = (&request, &caller.smart_account) {
-            return send_test_event(self, name.clone()).await;
-        }
-        if caller.smart_account.is_none()
-            && let Some(reply) = call_cluster(self, &caller, &request, key).await?
-        {
-            return Ok(reply);
+        // Otherwise the service refuses the request below.
+        let is_allowed = request.plan().access.allows(&caller);
+        if is_allowed {
+            // It waits for another server, which nothing in the service may do.
+            if let Request::TestWebhook { name } = &request {
+                return send_test_event(self, name.clone()).await;
+            }
+            if let Some(reply) = call_cluster(self, &caller, &request, key).await? {
+                return Ok(reply);
+            }
         }
         let changes_certificate = match &request {
             Request::SetSettings(values) => {
@@ -101,6 +103,7 @@ impl Shared {
     /// The response to a request file, with a warning if it lacks newer orders.
     pub async fn answer_file(&self, caller: Caller, request: String) -> Result<(Vec<u8>, Option<String>), Problem> {
         self.run(move |service| {
+            Access::RequestFiles.check(&caller)?;
             let response = answer_for(service, &caller, request.as_bytes())?;
             let warning = outdated_warning(&service.snapshot()?, &caller, &response)?;
             Ok((response, warning))

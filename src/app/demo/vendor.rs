@@ -3,7 +3,7 @@
 use super::plan::Plan;
 use anyhow::Result;
 use central::Service;
-use central::admin::{Caller, PolicyChange, Reply, Request, SetLicense};
+use central::admin::{Caller, PolicyChange, Reply, Request, Role, SetLicense};
 use documents::BillingKind;
 use license::{Copies, CountedBy, MIN_PASSWORD_BYTES, OverUse};
 use machine::Clock;
@@ -75,6 +75,7 @@ impl Vendor {
         self.ask(Request::CreateUser {
             name: OPERATOR.into(),
             smart_account: None,
+            role: Role::Operator,
             password_hash,
             must_change: false,
         })?;

@@ -1,9 +1,11 @@
 //! The records behind the second factor, and behind the sign-in by the directory.
 
+use super::users::assign_role;
 use super::{known_user, new_user};
+use crate::caller::Role;
 use crate::refusal::{Result, invalid};
 use crate::service::Service;
-use crate::settings::{OPERATOR, load_sealer};
+use crate::settings::load_sealer;
 use crate::store::{Change, Snapshot, UserRecord};
 use connectors::Person;
 use license::{Directory, DirectoryEntry, Totp};
@@ -67,8 +69,14 @@ pub fn all_users(snapshot: &Snapshot) -> Result<Vec<UserRecord>> {
     Ok(snapshot.scan(&["user"])?)
 }
 
-/// Creates or updates the user of a person whom a rule makes an operator. A person keeps the first name.
-pub fn admit_person(service: &Service, person: Person, directory: Directory, token: &str) -> Result<UserRecord> {
+/// Creates or updates the user of a person to whom a rule gives a role. A person keeps the first name.
+pub fn admit_person(
+    service: &Service,
+    person: Person,
+    directory: Directory,
+    role: Role,
+    token: &str,
+) -> Result<UserRecord> {
     let _one_at_a_time = service.writer.lock();
     let snapshot = &service.snapshot()?;
     let mut change = service.begin(&person.name)?;
@@ -76,10 +84,11 @@ pub fn admit_person(service: &Service, person: Person, directory: Directory, tok
     let mut user = match all_users(snapshot)?.into_iter().find(|user| user.directory.as_ref().is_some_and(is_own)) {
         Some(known) => known,
         None => {
-            change.audit("user-create", &format!("{}, {OPERATOR} by the directory", person.name));
-            new_user(snapshot, &person.name, change.now)?
+            change.audit("user-create", &format!("{}, {} by the directory", person.name, role.name()));
+            UserRecord { role, ..new_user(snapshot, &person.name, change.now)? }
         }
     };
+    assign_role(&mut user, role, &mut change);
     let token = Some(load_sealer(snapshot)?.seal(DirectoryEntry::CONTEXT, token.as_bytes()));
     user.directory = Some(DirectoryEntry { directory, subject: person.subject, token });
     change.batch.put(&UserRecord::key(&user.name), &user);
@@ -87,11 +96,14 @@ pub fn admit_person(service: &Service, person: Person, directory: Directory, tok
 }
 
 /// Stores the result of a check in the directory, unless the person has signed in again since `checked` was read.
-pub fn note_check(service: &Service, checked: &UserRecord, token: &str, left: bool) -> Result<()> {
+/// Without a `role`, the sessions end.
+pub fn note_check(service: &Service, checked: &UserRecord, token: &str, role: Option<Role>) -> Result<()> {
     change_user(service, &checked.name, |user, change| {
         if let Some(entry) = user.directory.as_mut().filter(|now| Some(&**now) == checked.directory.as_ref()) {
             entry.token = Some(load_sealer(&service.snapshot()?)?.seal(DirectoryEntry::CONTEXT, token.as_bytes()));
-            if left {
+            if let Some(role) = role {
+                assign_role(user, role, change);
+            } else {
                 user.password_changed = change.now;
                 change.audit("sessions-end", &format!("{}, whom the directory gives no role", checked.name));
             }

@@ -1,7 +1,8 @@
 //! The users of the web UI.
 
 use super::all_users;
-use crate::refusal::{Result, check_distinct, check_name, refused};
+use crate::caller::Role;
+use crate::refusal::{Result, check_distinct, check_name, invalid, refused};
 use crate::settings::load_settings;
 use crate::store::{Change, Index, Snapshot, UserRecord};
 use connectors::directory::is_set_up;
@@ -16,8 +17,12 @@ use serde::{Deserialize, Serialize};
 #[schemars(rename = "User")]
 pub struct UserRow {
     pub name: String,
-    /// `None`: an operator.
+    /// `None`: a user of the vendor.
     pub smart_account: Option<String>,
+    // The REST API shows only the users of customers, who have no role.
+    #[serde(default, skip_serializing_if = "Role::is_default")]
+    #[schemars(skip)]
+    pub role: Role,
     pub must_change: bool,
     pub created: Millis,
 }
@@ -48,26 +53,71 @@ pub fn create_user(
     snapshot: &Snapshot,
     name: &str,
     smart_account: Option<String>,
+    role: Role,
     password_hash: String,
     must_change: bool,
     change: &mut Change,
 ) -> Result<String> {
     let new = new_user(snapshot, name, change.now)?;
+    check_role(role)?;
     if let Some(smart_account) = &smart_account {
+        if !role.is_default() {
+            return Err(invalid("role", "a user of one customer has no role"));
+        }
         snapshot.smart_account(smart_account)?;
     }
     let may = match &smart_account {
         Some(smart_account) => format!("sees smart account {smart_account}"),
-        None => "is an operator".into(),
+        None => format!("is {}", role.with_article()),
     };
-    let user = UserRecord { smart_account, password_hash, must_change, ..new };
+    let user = UserRecord { smart_account, role, password_hash, must_change, ..new };
     change.batch.put(&UserRecord::key(&user.name), &user);
     Ok(format!("User {} {may}.", user.name))
 }
 
+fn check_role(role: Role) -> Result<()> {
+    if Role::OF_USERS.contains(&role) {
+        return Ok(());
+    }
+    Err(invalid("role", format!("only a token can have the role {}", role.name())))
+}
+
+/// Changes a role. Sessions continue, because each of their requests reads the user again.
+pub fn set_role(snapshot: &Snapshot, name: &str, role: Role, change: &mut Change) -> Result<String> {
+    check_role(role)?;
+    let mut user = known_user(snapshot, name)?;
+    if let Some(smart_account) = &user.smart_account {
+        let message = format!("{name} is a user of the customer {smart_account}, and has no role; create another user");
+        return Err(invalid("role", message));
+    }
+    if user.directory.is_some() {
+        let message = format!("the role of {name} comes from the directory; change the setting directory-roles");
+        return Err(invalid("role", message));
+    }
+    if user.role == role {
+        return Ok(format!("User {name} is already {}.", role.with_article()));
+    }
+    let is_operator = |user: &UserRecord| user.smart_account.is_none() && user.role == Role::Operator;
+    if is_operator(&user) && !all_users(snapshot)?.iter().any(|other| other.name != name && is_operator(other)) {
+        let message = format!("{name} is the last operator; make another user an operator first");
+        return Err(refused(RefusalReason::InUse, message));
+    }
+    assign_role(&mut user, role, change);
+    change.batch.put(&UserRecord::key(name), &user);
+    Ok(format!("User {name} is now {}.", role.with_article()))
+}
+
+/// Records a different role in the audit log. The caller stores the user.
+pub(super) fn assign_role(user: &mut UserRecord, role: Role, change: &mut Change) {
+    if user.role != role {
+        change.audit("user-role", &format!("{}, {} to {}", user.name, user.role.name(), role.name()));
+        user.role = role;
+    }
+}
+
 impl UserRow {
-    pub(crate) fn of(UserRecord { name, smart_account, must_change, created, .. }: UserRecord) -> Self {
-        Self { name, smart_account, must_change, created }
+    pub(crate) fn of(UserRecord { name, smart_account, role, must_change, created, .. }: UserRecord) -> Self {
+        Self { name, smart_account, role, must_change, created }
     }
 }
 

@@ -1,6 +1,7 @@
 //! The requests of people and programs to central. The command line, the pages and the REST API use the same ones. The
 //! command line works directly on the store, or through the Unix socket in central's folder while `serve` runs.
 
+use super::access::check_catalog_access;
 use super::{Reply, Request, answer_for, tidy_if_due};
 use crate::caller::Caller;
 use crate::issuing::use_issuing;
@@ -32,6 +33,7 @@ impl Service {
             return Ok(Reply::Done(use_issuing(self, number, change)?));
         }
         let reply = plan.run(&self.snapshot()?, caller, &mut change)?;
+        check_catalog_access(caller, &change)?;
         if !change.is_empty() {
             self.finish(change)?;
         }

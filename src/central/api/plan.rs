@@ -1,41 +1,9 @@
 //! What central does with a request.
 
-use super::{Record, Reply};
+use super::{Access, Record, Reply};
 use crate::caller::Caller;
-use crate::refusal::{Result, refused};
+use crate::refusal::Result;
 use crate::store::{CentralEvent, Change, Snapshot};
-use documents::RefusalReason;
-
-/// Who may make a request. An operator may make every request.
-#[derive(Clone, Copy)]
-pub enum Access {
-    Operators,
-    /// Also a billing system, which manages customers and orders, and creates registration codes.
-    Billing,
-    /// Also the users and tokens of one customer. The operation must hide all other customers.
-    Customers,
-    /// Both `Billing` and `Customers`.
-    Everyone,
-}
-
-impl Access {
-    pub const fn allows_billing(self) -> bool {
-        matches!(self, Self::Billing | Self::Everyone)
-    }
-
-    /// Refuses the user of a customer, unless the request is for customers.
-    pub fn check(self, caller: &Caller) -> Result<()> {
-        if caller.smart_account.is_none() || matches!(self, Self::Customers | Self::Everyone) {
-            return Ok(());
-        }
-        Err(refused(RefusalReason::Denied, format!("{} can only view one smart account", caller.actor)))
-    }
-
-    /// The access to the same request with an idempotency key or a condition, which customers cannot use.
-    pub const fn wrapped(self) -> Self {
-        if self.allows_billing() { Self::Billing } else { Self::Operators }
-    }
-}
 
 type Operation<'a> = Box<dyn FnOnce(&Snapshot, &Caller, &mut Change) -> Result<Reply> + 'a>;
 

@@ -1,11 +1,12 @@
 //! The plan of each request.
 
-use super::Access::{Billing, Customers, Everyone, Operators};
+use super::Access::{Billing, BillingOnly, Customers, Everyone, Operators, RequestFiles, Sellers};
 use super::customer::{add_customer, find_customer, list_details};
 use super::{Plan, Record, Reply, Request, if_match, once};
 use crate::access::{
-    create_token, create_user, delete_user, list_tokens, list_users, reset_totp, revoke_token, set_password,
+    create_token, create_user, delete_user, list_tokens, list_users, reset_totp, revoke_token, set_password, set_role,
 };
+use crate::caller::{Caller, Role};
 use crate::customers::{
     customer_history, delete_account, delete_virtual_account, list_accounts, list_customers, list_renewals, move_site,
     rename_account, rename_virtual_account, set_details, show_customer,
@@ -14,7 +15,7 @@ use crate::events::{
     AuditCheck, add_webhook, delete_webhook, events_after, find_webhook, list_audit, list_webhooks, verify_audit,
 };
 use crate::hosting::{ended_tenants, remove_cluster, show_hosting};
-use crate::import::import_file;
+use crate::import::{Import, import_file};
 use crate::issuing::show_issuing;
 use crate::public_url::public_url;
 use crate::refusal::{Result, refused};
@@ -29,7 +30,7 @@ use crate::servers::{
     revoke_registration, revoke_server, set_offline_terms,
 };
 use crate::settings::{list_settings, set_settings};
-use crate::store::{CentralEvent, CustomerDetails, Window, create_account};
+use crate::store::{CentralEvent, Change, CustomerDetails, Snapshot, Window, create_account};
 use crate::warnings::operator_warnings;
 use documents::RefusalReason;
 use orders::Booking;
@@ -86,8 +87,7 @@ plans! { |snapshot, caller, change| {
     Self::MoveSite { smart_account, virtual_account, destination } =>
         write(Billing, move_site(snapshot, (smart_account, virtual_account), destination, change))
         .if_match(Record::customer(smart_account)),
-    Self::Import(import) => write(Operators, Ok(Reply::Import(import_file(snapshot, import, change)?.into())))
-        .dry_run(import.dry_run),
+    Self::Import(import) => write(Sellers, import_as(snapshot, caller, import, change)).dry_run(import.dry_run),
 
     // Accounts
     Self::ListAccounts => read(Everyone, {
@@ -166,7 +166,7 @@ plans! { |snapshot, caller, change| {
         Ok(Reply::Code { id: code.name(), code: code.to_string() })
     }),
     Self::ListRegistrations =>
-        read(Operators, Ok(Reply::Registrations(list_registrations(snapshot, None, Window::ALL)?.rows))),
+        read(Sellers, Ok(Reply::Registrations(list_registrations(snapshot, None, Window::ALL)?.rows))),
     Self::CreateRegistration { smart_account, virtual_account, id, key, days } => write(Operators, {
         create_registration(snapshot, (smart_account, virtual_account), id.clone(), *key, *days, change)
     }).audit("registration-create", format!("{id} for {smart_account}/{virtual_account}")),
@@ -189,7 +189,7 @@ plans! { |snapshot, caller, change| {
     Self::SetOfflineTerms { smart_account, virtual_account, terms } =>
         write(Operators, set_offline_terms(snapshot, (smart_account, virtual_account), terms, change))
         .if_match(Record::customer(smart_account)),
-    Self::Answer { .. } => write(Customers, only_for_the_service()).in_steps(),
+    Self::Answer { .. } => write(RequestFiles, only_for_the_service()).in_steps(),
     Self::CheckResponse { document } =>
         read(Customers, Ok(outdated_warning(snapshot, caller, document.as_bytes())?.unwrap_or_default())),
 
@@ -197,22 +197,24 @@ plans! { |snapshot, caller, change| {
     Self::ShowHosting => read(Operators, show_hosting(snapshot).map(Reply::Hosting)),
     Self::RemoveHosting => write(Operators, remove_cluster(snapshot, change)),
     Self::SetHosting(_) => write(Operators, only_while_serving()).in_steps(),
-    Self::Host(_) | Self::StopHosting(_) => write(Billing, only_while_serving()).in_steps(),
-    Self::EndedTenants => read(Billing, ended_tenants(snapshot).map(Reply::Ended)),
+    Self::Host(_) => write(Billing, only_while_serving()).in_steps(),
+    Self::StopHosting(_) => write(BillingOnly, only_while_serving()).in_steps(),
+    Self::EndedTenants => read(BillingOnly, ended_tenants(snapshot).map(Reply::Ended)),
 
     // Users and tokens
     Self::ListUsers => read(Operators, list_users(snapshot).map(Reply::Users)),
-    Self::CreateUser { name, smart_account, password_hash, must_change } => write(Operators, {
-        create_user(snapshot, name, smart_account.clone(), password_hash.clone(), *must_change, change)
-    }).audit("user-create", with_scope(name, smart_account.as_deref())),
+    Self::CreateUser { name, smart_account, role, password_hash, must_change } => write(Operators, {
+        create_user(snapshot, name, smart_account.clone(), *role, password_hash.clone(), *must_change, change)
+    }).audit("user-create", with_scope(name, smart_account.as_deref(), *role)),
     Self::SetPassword { name, password_hash, must_change } =>
         write(Operators, set_password(snapshot, name, password_hash.clone(), *must_change, change))
         .audit("user-password", name),
+    Self::SetRole { name, role } => write(Operators, set_role(snapshot, name, *role, change)),
     Self::DeleteUser { name } => write(Operators, delete_user(snapshot, name, change)).audit("user-delete", name),
     Self::ListTokens => read(Operators, list_tokens(snapshot).map(Reply::Tokens)),
     Self::CreateToken { id, description, smart_account, hash } => write(Operators, {
         create_token(snapshot, id, description.clone(), smart_account.clone(), *hash, false, change)
-    }).audit("token-create", with_scope(id, smart_account.as_deref())),
+    }).audit("token-create", with_scope(id, smart_account.as_deref(), Role::Operator)),
     Self::CreateBillingToken { id, description, hash } =>
         write(Operators, create_token(snapshot, id, description.clone(), None, *hash, true, change))
         .audit("token-create", format!("{id}, billing")),
@@ -220,7 +222,8 @@ plans! { |snapshot, caller, change| {
     Self::ResetTotp { name } => write(Operators, reset_totp(snapshot, name, change)),
 
     // Events
-    Self::EventFeed { after, limit } => read(Billing, events_after(snapshot, *after, *limit).map(Reply::EventFeed)),
+    Self::EventFeed { after, limit } =>
+        read(BillingOnly, events_after(snapshot, *after, *limit).map(Reply::EventFeed)),
     Self::Webhooks => read(Operators, list_webhooks(snapshot).map(Reply::Webhooks)),
     Self::AddWebhook(webhook) =>
         write(Operators, add_webhook(snapshot, webhook.clone(), change).map(Reply::Webhook)),
@@ -268,6 +271,17 @@ fn book<'a>(booking: Booking) -> Plan<'a> {
     .if_match(record)
 }
 
+/// A file can also define licenses, which only operators may do. The preview already says so.
+fn import_as(snapshot: &Snapshot, caller: &Caller, import: &Import, change: &mut Change) -> Result<Reply> {
+    let report = import_file(snapshot, import, change)?;
+    let defines_licenses = report.new.licenses > 0 || report.new.old_licenses > 0;
+    if defines_licenses && !Operators.allows(caller) {
+        let message = "this file adds licenses to the catalog, or legacy licenses; ask an operator to import it";
+        return Err(refused(RefusalReason::Denied, message));
+    }
+    Ok(Reply::Import(report.into()))
+}
+
 /// `Service::request` carries out these requests itself, because they commit on their own. So their operation runs
 /// only inside another request.
 fn only_for_the_service() -> Result<Reply> {
@@ -280,9 +294,9 @@ fn only_while_serving() -> Result<Reply> {
 }
 
 /// Describes a user or a token for the audit log.
-fn with_scope(name: &str, smart_account: Option<&str>) -> String {
+fn with_scope(name: &str, smart_account: Option<&str>, role: Role) -> String {
     match smart_account {
         Some(smart_account) => format!("{name} for {smart_account}"),
-        None => format!("{name}, operator"),
+        None => format!("{name}, {}", role.name()),
     }
 }

@@ -1,6 +1,7 @@
 //! Every request to central.
 
 use super::CustomerKey;
+use crate::caller::Role;
 use crate::customers::Destination;
 use crate::events::AddWebhook;
 use crate::hosting::{ClusterAccess, StopHosting};
@@ -249,8 +250,10 @@ pub enum Request {
     /// Creates a user of the pages.
     CreateUser {
         name: String,
-        /// `None`: an operator.
+        /// `None`: a user of the vendor.
         smart_account: Option<String>,
+        #[serde(default, skip_serializing_if = "Role::is_default")]
+        role: Role,
         /// An Argon2id hash in PHC string format.
         password_hash: String,
         must_change: bool,
@@ -260,6 +263,10 @@ pub enum Request {
         name: String,
         password_hash: String,
         must_change: bool,
+    },
+    SetRole {
+        name: String,
+        role: Role,
     },
     DeleteUser {
         name: String,

@@ -35,7 +35,6 @@ fn rename_page(viewer: &Viewer, uri: &Uri, entered: Entered) -> Answer {
     let form = Fields::new("", "", "Rename", [field("name", "New name").about(what).value(name).required()])
         .says("Orders, servers and registration codes keep working. Update any scripts that use the old name.");
     Ok(viewer
-        .operator()?
         .shell("/customers", &format!("Rename {name}"))
         .entered(entered)
         .form(form.cancel(&page_of(&smart)))
@@ -78,7 +77,7 @@ pub fn entered_details(form: &Form) -> CustomerDetails {
 
 async fn details_page(app: &App, viewer: &Viewer, uri: &Uri, entered: Entered) -> Answer {
     let smart = query(uri, "smart");
-    let form = Fields::new("", "", "Save", detail_fields(details(app, viewer.operator()?, &smart).await?)).editing();
+    let form = Fields::new("", "", "Save", detail_fields(details(app, viewer, &smart).await?)).editing();
     let shell = viewer.shell("/customers", &format!("Details of {smart}")).entered(entered);
     Ok(shell.form(form.cancel(&page_of(&smart))).page())
 }
@@ -95,7 +94,7 @@ async fn set_details(
 ) -> Answer {
     let smart = query(&uri, "smart");
     let _lock = app.edits.lock("details", &smart).await;
-    if let Err(error) = merge(&detail_fields(details(&app, viewer.operator()?, &smart).await?), &mut form) {
+    if let Err(error) = merge(&detail_fields(details(&app, &viewer, &smart).await?), &mut form) {
         return details_page(&app, &viewer, &uri, Entered::refused(form, error)).await;
     }
     let request = Request::SetDetails(CustomerKey::Name(smart.clone()), entered_details(&form));
@@ -115,7 +114,7 @@ fn move_page(viewer: &Viewer, uri: &Uri, entered: Entered) -> Answer {
         "The virtual account keeps its server, orders and exceptions. From then on, only the users of the new customer \
          see it.",
     );
-    let shell = viewer.operator()?.shell("/customers", &format!("Move {smart}/{va}")).entered(entered);
+    let shell = viewer.shell("/customers", &format!("Move {smart}/{va}")).entered(entered);
     Ok(shell.form(form.cancel(&page_of(&smart))).page())
 }
 
@@ -134,7 +133,7 @@ async fn move_site(State(app): State<Arc<App>>, Extension(viewer): Extension<Vie
 
 async fn offline_fields(app: &App, viewer: &Viewer, uri: &Uri) -> Result<[Field; 2], Response> {
     let [smart, va] = names(uri);
-    let account = app.read(viewer.operator()?, move |snapshot, _| snapshot.virtual_account(&smart, &va)).await?;
+    let account = app.read(viewer, move |snapshot, _| snapshot.virtual_account(&smart, &va)).await?;
     let days = field("days", "Offline period").number(*OFFLINE_DAYS.start(), *OFFLINE_DAYS.end(), "days").hint(
         "How long the server can run without synchronizing. A refund can take just as long to reach the server. Until \
          you set it, it is 90 days, or the paid term after a response file.",

@@ -2,6 +2,7 @@
 
 use super::first_steps::first_steps;
 use super::{Answer, App, Viewer, hosting, paged_table, policy, registrations, renewals, sell, servers, sorted_by};
+use crate::api::Access;
 use crate::customers::{AccountRow, Balance, OverUsed, account_row};
 use crate::sales::book_of;
 use crate::servers::list_servers;
@@ -41,7 +42,7 @@ pub fn customer(text: impl Into<Cell>, smart_account: &str) -> Cell {
 
 /// The frame of the list of customers, and of that of their licenses.
 pub fn frame(viewer: &Viewer, here: &str, title: &str) -> Shell {
-    let mut shell = viewer.shell("/customers", title).verbs(verbs(viewer));
+    let mut shell = viewer.shell("/customers", title).verbs(verbs());
     shell.heading = "Customers".into();
     shell.tabs =
         [("/customers", "Totals"), ("/accounts", "By License")].map(|(to, text)| super::tab(to, text, here)).into();
@@ -59,7 +60,7 @@ pub fn rules(has: &Balance) -> Cell {
 
 pub fn license_verbs(account: &AccountRow, has: &Balance, viewer: &Viewer) -> Vec<Verb> {
     let place = [&account.smart_account, account.virtual_account.as_deref().unwrap_or_default(), has.tag];
-    if !viewer.is_operator() {
+    if !viewer.may(Access::Sellers) {
         return Vec::new();
     }
     let policy = has.license.map(|_| Verb::link("Policy", policy::about("/policy", place)));
@@ -120,10 +121,8 @@ fn positions(lists: &Worklists, tag: &str, only_short: bool, window: Window) -> 
     if only_short { positions.short.page(window) } else { positions.all.page(window) }
 }
 
-fn verbs(viewer: &Viewer) -> impl Iterator<Item = Verb> {
+fn verbs() -> [Verb; 2] {
     [Verb::link("New subscription", super::subscription_state::PATH), Verb::link("New customer", "/accounts/new")]
-        .into_iter()
-        .filter(|_| viewer.is_operator())
 }
 
 pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
@@ -177,11 +176,11 @@ pub async fn overview(State(app): State<Arc<App>>, Extension(viewer): Extension<
         tag,
     });
     let short = rows_at(&app, &viewer, short).await?;
-    let mut shell = viewer.shell("/", "Overview").verbs(verbs(&viewer));
+    let mut shell = viewer.shell("/", "Overview").verbs(verbs());
     let servers = app.read(&viewer, move |snapshot, caller| list_servers(snapshot, caller, false, first)).await?;
     let has_server = servers.total > 0;
     shell.heading = if has_server { heading } else { "No server has connected yet".into() };
-    if viewer.is_operator() {
+    if viewer.may(Access::Operators) {
         let warnings = app.read(&viewer, |snapshot, _| crate::warnings::operator_warnings(snapshot));
         for warning in warnings.await? {
             shell = shell.part(Some(web::cell::prose(&warning).class("warning line")));
@@ -216,7 +215,7 @@ pub async fn overview(State(app): State<Arc<App>>, Extension(viewer): Extension<
         .heading("Overdue and contested servers")
         .table(silent)
         .part(more_silent);
-    if viewer.is_operator() {
+    if viewer.may_open("/registrations") {
         let waiting = waiting.rows.into_iter();
         shell = shell.heading("Waiting for approval").table(
             Table::small(registrations::COLUMNS, waiting.map(registrations::row))

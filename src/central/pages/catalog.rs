@@ -32,7 +32,7 @@ pub fn page_of(tag: &str) -> String {
 
 async fn find(app: &App, viewer: &Viewer, tag: &str) -> Result<Option<LicenseTerms>, Response> {
     let key = catalog_key(tag);
-    app.read(viewer.operator()?, move |snapshot, _| Ok(snapshot.get(&key)?)).await
+    app.read(viewer, move |snapshot, _| Ok(snapshot.get(&key)?)).await
 }
 
 pub async fn named(app: &App, viewer: &Viewer, tag: &str) -> Result<LicenseTerms, Response> {
@@ -55,7 +55,7 @@ fn verbs(row: &LicenseTerms) -> [Verb; 2] {
 }
 
 pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
-    let catalog = app.read(viewer.operator()?, |snapshot, _| load_catalog(snapshot)).await?;
+    let catalog = app.read(&viewer, |snapshot, _| load_catalog(snapshot)).await?;
     let counted = app.worklists(&viewer, move |lists| {
         Vec::from_iter(catalog.licenses().map(|license| (license.clone(), counts(lists, &license.tag))))
     });
@@ -129,7 +129,7 @@ async fn form_page(app: &App, viewer: &Viewer, uri: &Uri, entered: Entered) -> A
 }
 
 pub async fn form(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
-    form_page(&app, viewer.operator()?, &uri, Entered::default()).await
+    form_page(&app, &viewer, &uri, Entered::default()).await
 }
 
 pub async fn save(

@@ -42,10 +42,7 @@ fn row((details, accounts): (CustomerDetails, Vec<AccountRow>), order_of: Option
         None => sell::more([name, "", ""], None),
     };
     let totals = cells![customer(name, name), purchased, in_use, missing, next.map(|(at, _)| at.day()), servers];
-    Row::new(
-        [totals, cells![details.external_id.as_ref(), details.contact.as_ref()]].concat(),
-        viewer.is_operator().then_some(verb),
-    )
+    Row::new([totals, cells![details.external_id.as_ref(), details.contact.as_ref()]].concat(), [verb])
 }
 
 /// The same list is the first step of a new order. There, `show` carries the chosen tag through searches and pages.
@@ -61,7 +58,6 @@ pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<View
     let shell = match uri.path() {
         "/customers" => accounts::frame(&viewer, "/customers", "Customers"),
         _ => viewer
-            .operator()?
             .shell("/orders", "New order")
             .lead("Choose the customer for this order.")
             .verbs([Verb::link("New customer", "/accounts/new")]),

@@ -3,7 +3,8 @@
 use super::App;
 use super::sign_in::failure;
 use crate::access::{admit_person, all_users, note_check};
-use crate::settings::{OPERATOR, settings_with_key};
+use crate::caller::Role;
+use crate::settings::settings_with_key;
 use crate::store::UserRecord;
 use connectors::Person;
 use connectors::directory::{CHECKED_AT_ONCE, Directories, matching, to_store};
@@ -23,12 +24,13 @@ pub async fn directories(app: &App) -> Result<Directories<'_>, Failure> {
     Ok(Directories { settings, sealer, cache: &app.directory_cache })
 }
 
-/// The role of a person, or why there is none.
-pub fn role(person: &Person, directory: Directory, settings: &Settings) -> Result<&'static str, &'static str> {
-    person
-        .barred
-        .or(matching(&person.groups, directory, settings).is_empty().then_some(NO_ROLE))
-        .map_or(Ok(OPERATOR), Err)
+/// The highest role that the groups of a person have, or why there is none.
+pub fn role(person: &Person, directory: Directory, settings: &Settings) -> Result<Role, &'static str> {
+    if let Some(why) = person.barred {
+        return Err(why);
+    }
+    let rules = matching(&person.groups, directory, settings);
+    Role::OF_USERS.into_iter().find(|role| rules.iter().any(|rule| rule.gives == role.name())).ok_or(NO_ROLE)
 }
 
 pub async fn admit(
@@ -37,9 +39,9 @@ pub async fn admit(
     directory: Directory,
     settings: &Settings,
 ) -> Result<UserRecord, Failure> {
-    role(&person, directory, settings).map_err(Failure::Wrong)?;
+    let role = role(&person, directory, settings).map_err(Failure::Wrong)?;
     let token = to_store(kept, settings);
-    app.shared.run(move |service| admit_person(service, person, directory, &token)).await.map_err(failure)
+    app.shared.run(move |service| admit_person(service, person, directory, role, &token)).await.map_err(failure)
 }
 
 /// Asks the directory about each user who is signed in. If it does not answer, the sessions continue.
@@ -71,14 +73,14 @@ async fn check(app: &App, user: UserRecord) -> anyhow::Result<()> {
     let old = unseal(&directories.sealer, DirectoryEntry::CONTEXT, entry.token.as_ref())?;
     let mut kept = Kept::parse(&old);
     let standing = directories.check(&user.name, entry, &mut kept).await;
-    let left = match &standing {
-        Ok(Standing::Left) => true,
-        Ok(Standing::Confirmed(person)) => role(person, entry.directory, &directories.settings).is_err(),
-        Ok(Standing::Unchanged) | Err(_) => false,
+    let current_role = match &standing {
+        Ok(Standing::Left) => None,
+        Ok(Standing::Confirmed(person)) => role(person, entry.directory, &directories.settings).ok(),
+        Ok(Standing::Unchanged) | Err(_) => Some(user.role),
     };
     let token = to_store(kept, &directories.settings);
-    if left || token != old {
-        app.shared.run(move |service| note_check(service, &user, &token, left)).await.map_err(failure)?;
+    if current_role != Some(user.role) || token != old {
+        app.shared.run(move |service| note_check(service, &user, &token, current_role)).await.map_err(failure)?;
     }
     standing.map(drop)
 }

@@ -1,7 +1,9 @@
-//! Finds the session of a request.
+//! Finds the session of a request, and checks its role.
 
+use super::permissions::may_use;
 use super::{App, Viewer};
 use crate::access::find_user;
+use axum::Extension;
 use axum::extract::{Request, State};
 use axum::http::HeaderMap;
 use axum::middleware::Next;
@@ -30,6 +32,15 @@ pub async fn require_session(State(app): State<Arc<App>>, mut request: Request, 
         forget_form(Site::Central, &mut response);
     }
     response
+}
+
+/// Refuses the pages that are not for the viewer's role, so no handler needs a check of its own.
+pub async fn require_role(Extension(viewer): Extension<Viewer>, request: Request, next: Next) -> Response {
+    let posts = !request.method().is_safe();
+    if !may_use(&viewer.caller(), request.uri().path(), posts) {
+        return viewer.denied();
+    }
+    next.run(request).await
 }
 
 /// The user of a request, by its session cookie. The user must still exist, and the password must not have changed.

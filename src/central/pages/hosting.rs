@@ -37,7 +37,7 @@ pub fn routes() -> Router<Arc<App>> {
 }
 
 async fn state(app: &App, viewer: &Viewer) -> Result<Hosting, Response> {
-    app.read(viewer.operator()?, |snapshot, _| show_hosting(snapshot)).await
+    app.read(viewer, |snapshot, _| show_hosting(snapshot)).await
 }
 
 fn warning(shell: Shell, text: Cell) -> Shell {
@@ -87,7 +87,7 @@ async fn page(app: &App, viewer: &Viewer, shell: Shell) -> Answer {
         cells![place(&one.smart_account, &one.virtual_account), Time(one.since), one.failure.as_deref().map(prose)]
     });
     let pending = Table::small(&[column("Customer"), column("Since"), sentences("Last Failure")], rows);
-    let ended = app.read(viewer.operator()?, |snapshot, _| ended_tenants(snapshot)).await?;
+    let ended = app.read(viewer, |snapshot, _| ended_tenants(snapshot)).await?;
     let stop_all = format!("To stop hosting all {}, run `licraft central hosting stop --ended`.", ended.len());
     Ok(shell
         .form(form)
@@ -119,7 +119,7 @@ async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>)
 
 /// Shows the page with the result of a request.
 async fn act(app: &App, viewer: &Viewer, request: Request, form: Form) -> Answer {
-    let mut shell = viewer.operator()?.shell(HREF, "Hosting");
+    let mut shell = viewer.shell(HREF, "Hosting");
     match app.shared.request(viewer.caller(), request).await {
         Ok(Reply::Done(message)) => shell.notice = Some(message),
         Ok(_) => return Err(unexpected()),
@@ -133,7 +133,6 @@ async fn set(
     Extension(viewer): Extension<Viewer>,
     request: axum::extract::Request,
 ) -> Answer {
-    viewer.operator()?;
     let form = Form::with_files(request).await?;
     let access = ClusterAccess::new(
         &form.text("endpoints"),
@@ -147,7 +146,7 @@ async fn confirm_remove(Extension(viewer): Extension<Viewer>) -> Answer {
     let form = Fields::new("", "", "Remove", [hidden("confirmed", "yes")]).says(
         "Hosted customers keep their licenses. Sales then reach the cluster only with its daily synchronization.",
     );
-    Ok(viewer.operator()?.shell(HREF, "Remove the hosting cluster").form(form.cancel(HREF)).page())
+    Ok(viewer.shell(HREF, "Remove the hosting cluster").form(form.cancel(HREF)).page())
 }
 
 async fn remove(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Answer {
@@ -170,9 +169,13 @@ fn confirmation(viewer: &Viewer, uri: &Uri, entered: Entered) -> Response {
 
 async fn confirm_host(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
     let site = site_of(&uri);
-    app.read(viewer.operator()?, move |snapshot, _| site.find(snapshot)).await?;
+    app.read(&viewer, move |snapshot, _| site.find(snapshot)).await?;
     if state(&app, &viewer).await?.endpoints.is_empty() {
-        return Ok(see_other(HREF));
+        if viewer.may_open(HREF) {
+            return Ok(see_other(HREF));
+        }
+        let shell = customer_frame(&viewer, &query(&uri, "smart"));
+        return Ok(shell.lead("There is no hosting cluster yet. Ask an operator to set one up.").page());
     }
     Ok(confirmation(&viewer, &uri, Entered::default()))
 }
@@ -182,7 +185,7 @@ fn site_of(uri: &Uri) -> Site {
 }
 
 async fn host(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
-    let hosted = match app.shared.request(viewer.operator()?.caller(), Request::Host(site_of(&uri))).await {
+    let hosted = match app.shared.request(viewer.caller(), Request::Host(site_of(&uri))).await {
         Ok(Reply::Hosted(hosted)) => hosted,
         Ok(_) => return Err(unexpected()),
         Err(problem) => return Ok(confirmation(&viewer, &uri, entered(Form::default(), problem))),
@@ -197,7 +200,7 @@ async fn host(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>,
 
 async fn confirm_stop(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
     let site = site_of(&uri);
-    let has_licenses = app.read(viewer.operator()?, move |snapshot, _| has_licenses(snapshot, site.find(snapshot)?));
+    let has_licenses = app.read(&viewer, move |snapshot, _| has_licenses(snapshot, site.find(snapshot)?));
     let name = query(&uri, "smart");
     let site = field("site", "Virtual account").kind("fixed").value(format!("{name}/{}", query(&uri, "va")));
     // The request is forced only if this page has said what that costs.
@@ -215,7 +218,7 @@ async fn confirm_stop(State(app): State<Arc<App>>, Extension(viewer): Extension<
 
 async fn stop(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri, form: Form) -> Answer {
     let request = Request::StopHosting(StopHosting::new(site_of(&uri), form.text("force") == "yes"));
-    let mut shell = viewer.operator()?.shell(HREF, "Hosting");
+    let mut shell = viewer.shell(HREF, "Hosting");
     match app.shared.request(viewer.caller(), request).await {
         Ok(Reply::Done(message)) => shell.notice = Some(message),
         Ok(_) => return Err(unexpected()),

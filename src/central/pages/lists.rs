@@ -99,7 +99,7 @@ pub async fn usage(State(app): State<Arc<App>>, Extension(viewer): Extension<Vie
 }
 
 pub async fn events(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
-    let events = app.read(viewer.operator()?, |snapshot, _| events_after(snapshot, 0, u64::MAX)).await?;
+    let events = app.read(&viewer, |snapshot, _| events_after(snapshot, 0, u64::MAX)).await?;
     let row = |event: CentralEvent| {
         let of = [event.account.as_str(), &event.server].join(" ").trim().to_owned();
         Row { time: Time(event.at), who: of.into(), what: event.kind.into(), about: event.message }
@@ -116,7 +116,7 @@ pub async fn events(State(app): State<Arc<App>>, Extension(viewer): Extension<Vi
 }
 
 pub async fn audit(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
-    let last = app.read(viewer.operator()?, |snapshot, _| last_audit(snapshot)).await?;
+    let last = app.read(&viewer, |snapshot, _| last_audit(snapshot)).await?;
     let entries = app.read(&viewer, move |snapshot, _| list_audit(snapshot, last.saturating_sub(NEWEST))).await?;
     let row = |entry: AuditRow| Row {
         time: Time(entry.at),

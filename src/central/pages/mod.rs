@@ -1,5 +1,4 @@
-//! The browser pages of central. Operators can see and change everything. A user of a smart account sees only that one,
-//! and can upload request files for it.
+//! The browser pages of central. `permissions` says who may use which. A user of a smart account sees only that one.
 
 // The error of a handler is a whole page, and is returned once.
 #![allow(clippy::result_large_err)]
@@ -25,6 +24,7 @@ mod order_confirmation;
 mod order_forms;
 mod orders;
 mod people;
+mod permissions;
 mod policy;
 mod registrations;
 mod renewals;
@@ -41,7 +41,7 @@ mod two_factor;
 mod values;
 mod webhooks;
 
-use crate::api::{Reply, Request};
+use crate::api::{Access, Reply, Request, denial};
 use crate::caller::Caller;
 use crate::refusal::CentralError;
 use crate::shared::{Shared, limit};
@@ -67,7 +67,7 @@ use web::one_time_tokens::OneTimeTokens;
 use web::routing::{get, post};
 use web::shell::{Link, Shell};
 use web::sign_in::SignInGuard;
-use web::table::{Column, Row, Table};
+use web::table::{Column, Row, Table, Verb};
 use web::view::problem;
 use web::{assets, shield};
 
@@ -99,24 +99,37 @@ struct Viewer {
 
 impl Viewer {
     fn caller(&self) -> Caller {
-        Caller { actor: self.user.name.clone(), smart_account: self.user.smart_account.clone() }
+        Caller { actor: self.user.name.clone(), smart_account: self.user.smart_account.clone(), role: self.user.role }
     }
 
-    const fn is_operator(&self) -> bool {
-        self.user.smart_account.is_none()
+    fn may(&self, access: Access) -> bool {
+        access.allows(&self.caller())
     }
 
+    fn may_open(&self, href: &str) -> bool {
+        permissions::may_use(&self.caller(), href, false)
+    }
+
+    /// Whether the viewer may sell, which a seller may too.
+    fn is_operator(&self) -> bool {
+        self.may(Access::Sellers)
+    }
+
+    /// Refuses a viewer who may not sell.
     fn operator(&self) -> Result<&Self, Response> {
-        self.is_operator().then_some(self).ok_or_else(|| {
-            problem(StatusCode::FORBIDDEN, "Request refused", "Only operators of the vendor can do this.")
-        })
+        self.is_operator().then_some(self).ok_or_else(|| self.denied())
+    }
+
+    fn denied(&self) -> Response {
+        problem(StatusCode::FORBIDDEN, "Request refused", &web::sign_in::sentence(&denial(&self.caller())))
     }
 
     /// The frame of a page.
     fn shell(&self, here: &str, title: &str) -> Shell {
-        let links = |pages: &[(&str, &'static str, &'static str)]| {
+        let links = |pages: &[(&str, &'static str, &'static str)]| -> Vec<Link> {
             pages
                 .iter()
+                .filter(|(href, ..)| self.may_open(href))
                 .map(|&(href, text, icon)| Link { href: href.to_owned(), text, icon, current: href == here, count: 0 })
                 .collect()
         };
@@ -145,13 +158,15 @@ impl Viewer {
         ];
         let mut groups = vec![("Licensing", links(&customers)), ("Vendor", links(&vendor))];
         // A user who must change the password sees no links before that.
-        groups.truncate(if self.user.must_change { 0 } else { 1 + usize::from(self.is_operator()) });
+        groups.retain(|(_, links)| !self.user.must_change && !links.is_empty());
+        let caller = self.caller();
         let (title, user, server) = (title.to_owned(), self.user.name.clone(), self.server.clone());
         Shell {
             title,
             user,
             server,
             groups,
+            verb_filter: Some(Box::new(move |verb: &Verb| permissions::may_use(&caller, &verb.href, verb.posts))),
             help: topics::link(topics::CENTRAL, here),
             central: true,
             still: true,
@@ -312,6 +327,7 @@ pub fn router(shared: Shared, clock: Clock, tasks: &mut JoinSet<()>) -> Router {
         .route("/audit", get(lists::audit))
         .route("/password", get(sign_in::password_form).merge(post(sign_in::change_password)))
         .route("/sign-out", post(sign_in::sign_out))
+        .route_layer(from_fn(guard::require_role))
         .layer(from_fn_with_state(Arc::clone(&app), guard::require_session));
     let pages = Router::new()
         .route("/sign-in", get(sign_in::form).merge(post(sign_in::sign_in)))

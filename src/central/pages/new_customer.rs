@@ -43,7 +43,7 @@ fn customer_page(viewer: &Viewer, uri: &Uri, entered: Entered) -> Answer {
         "This creates an invitation for the customer's server. If the accounts already exist, only a new \
          invitation is created.",
     );
-    Ok(viewer.operator()?.shell("/customers", title).entered(entered).form(form.cancel(&back)).page())
+    Ok(viewer.shell("/customers", title).entered(entered).form(form.cancel(&back)).page())
 }
 
 pub async fn customer_form(Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
@@ -58,7 +58,7 @@ pub async fn customer(
 ) -> Answer {
     let [smart, va] = ["smart", "va"].map(|name| form.text(name));
     // If this fails for another reason than a new name, so does the next request.
-    let found = named(&app, viewer.operator()?, &smart).await.unwrap_or_default();
+    let found = named(&app, &viewer, &smart).await.unwrap_or_default();
     let known = found.accounts.iter().any(|row| row.virtual_account.as_ref() == Some(&va));
     let virtual_accounts = vec![va.clone()];
     let has_details = ["external-id", "contact"].iter().any(|name| !form.text(name).is_empty());

@@ -33,7 +33,7 @@ async fn catalog(app: &App, viewer: &Viewer, uri: &Uri, entered: Entered) -> Ans
         .into()
     };
     let columns = ["Legacy License", "Becomes", "Status", "Changed"].map(column);
-    let table = app.table(viewer.operator()?, &Asked::read(uri), (&columns, ""), list, row).await?;
+    let table = app.table(viewer, &Asked::read(uri), (&columns, ""), list, row).await?;
     let fields = [
         field("old", "Serial number")
             .about("description")

@@ -2,8 +2,9 @@
 
 use super::accounts::customer;
 use super::{Answer, App, Viewer, entered, not_found, refused};
-use crate::access::{TokenRow, all_users, list_tokens};
+use crate::access::{TokenRow, all_users, known_user, list_tokens};
 use crate::api::{Reply, Request};
+use crate::caller::Role;
 use crate::store::UserRecord;
 use axum::extract::{Path, State};
 use axum::http::Uri;
@@ -27,6 +28,12 @@ const USERS: &str = "/users";
 const BILLING: (&str, &str) = ("billing", "Billing: customers and orders");
 const TOKENS: &str = "/tokens";
 
+/// The values of the field "Access" that are a [`Role`], besides that of an operator.
+const LIMITED_ROLES: [(&str, &str); 2] =
+    [(Role::Reader.name(), "Reader: view all customers"), (Role::Seller.name(), "Seller: customers and sales")];
+const OPERATOR: (&str, &str) = (Role::Operator.name(), "Operator: everything");
+const ROLE: &str = "/users/role";
+
 /// The changes of a user: path, button, and consequence.
 const VERBS: [(&str, &str, &str); 3] = [
     ("password", "Reset password", "The user is signed out and gets a temporary password."),
@@ -41,27 +48,37 @@ const VERBS: [(&str, &str, &str); 3] = [
 pub fn routes() -> Router<Arc<App>> {
     Router::new()
         .route(USERS, get(show_users).merge(post(create_user)))
+        .route(ROLE, get(role_form).merge(post(change_role)))
         .route("/users/{verb}", get(confirm_change).merge(post(change_user)))
         .route(TOKENS, get(show_tokens).merge(post(create_token)))
         .route("/tokens/revoke", get(confirm_revoke).merge(post(revoke)))
 }
 
-fn sees(smart_account: Option<&String>) -> Cell {
-    smart_account.map_or_else(|| Cell::from("Operator"), |name| customer(name, name))
+fn sees(smart_account: Option<&String>, role: Role) -> Cell {
+    if let Some(name) = smart_account {
+        return customer(name, name);
+    }
+    Cell::from(match role {
+        Role::Operator => "Operator",
+        Role::Seller => "Seller",
+        Role::Reader => "Reader",
+        Role::Billing => "Billing",
+    })
 }
 
 /// An empty field alone must not make an operator.
 fn access_fields(uri: &Uri, more_roles: &[(&str, &str)]) -> [Field; 2] {
-    let roles = [&[("customer", "View one customer")], more_roles, &[("operator", "Operator: everything")]];
+    let roles = [&[("customer", "View one customer")], more_roles, &[OPERATOR]];
     [
         field("access", "Access").select(roles.concat()),
         field("smart", "Customer").value(query(uri, "smart")).hint("Only for access to one customer."),
     ]
 }
 
-fn access(form: &Form) -> Result<Option<String>, Problem> {
-    match (form.text("access") == "operator", Some(form.text("smart")).filter(|name| !name.is_empty())) {
-        (true, Some(_)) => Err(Problem::invalid("an operator sees all customers; leave this empty").at("smart")),
+/// The customer of a new user or token. It has none if it `sees_all`.
+fn chosen_customer(form: &Form, sees_all: bool) -> Result<Option<String>, Problem> {
+    match (sees_all, Some(form.text("smart")).filter(|name| !name.is_empty())) {
+        (true, Some(_)) => Err(Problem::invalid("this role sees all customers; leave this empty").at("smart")),
         (false, None) => Err(Problem::invalid("enter the name of the customer").at("smart")),
         (_, customer) => Ok(customer),
     }
@@ -103,16 +120,19 @@ fn user_row(user: &UserRecord, viewer: &Viewer) -> Row {
     } else {
         let offered = VERBS.into_iter().zip([user.directory.is_none(), user.has_second_factor(), true]);
         let at = |path: &str| href(&format!("{USERS}/{path}"), [("name", user.name.as_str())]);
-        offered.filter(|(_, is)| *is).map(|((path, text, _), _)| Verb::link(text, at(path))).collect()
+        let has_own_role = user.smart_account.is_none() && user.directory.is_none();
+        let change_role = has_own_role.then(|| Verb::link("Change role", href(ROLE, [("name", user.name.as_str())])));
+        let others = offered.filter(|(_, is)| *is).map(|((path, text, _), _)| Verb::link(text, at(path)));
+        change_role.into_iter().chain(others).collect()
     };
-    Row::new(cells![&user.name, sees(user.smart_account.as_ref()), way, factor, Time(user.created)], verbs)
+    Row::new(cells![&user.name, sees(user.smart_account.as_ref(), user.role), way, factor, Time(user.created)], verbs)
 }
 
 async fn users(app: &App, viewer: &Viewer, shell: Shell, uri: &Uri) -> Answer {
     let all = app.shared.read(all_users).await.map_err(|problem| refused(&problem))?;
     let columns = ["User", "Access", "Sign-in", "Second Factor", "Created"].map(column);
     let table = Table::of(&Asked::read(uri), &columns, all.iter().map(|user| user_row(user, viewer)));
-    let fields = [field("name", "Name").about("user").required()].into_iter().chain(access_fields(uri, &[]));
+    let fields = [field("name", "Name").about("user").required()].into_iter().chain(access_fields(uri, &LIMITED_ROLES));
     let form = Fields::new("New user", USERS, "Create", fields);
     Ok(shell.form(form).table(table.search("Search users")).page())
 }
@@ -123,7 +143,7 @@ async fn hashed(app: &App, name: &str, password: &str) -> Result<String, Problem
 }
 
 async fn show_users(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
-    let shell = viewer.operator()?.shell(USERS, "Users");
+    let shell = viewer.shell(USERS, "Users");
     users(&app, &viewer, shell, &uri).await
 }
 
@@ -133,19 +153,54 @@ async fn create_user(
     uri: Uri,
     form: Form,
 ) -> Answer {
-    let (shell, name, password) = (viewer.operator()?.shell(USERS, "Users"), form.text("name"), random::token());
+    let (shell, name, password) = (viewer.shell(USERS, "Users"), form.text("name"), random::token());
     let hash = hashed(&app, &name, &password).await;
-    let request = access(&form).and_then(|smart_account| {
-        Ok(Request::CreateUser { name, smart_account, password_hash: hash?, must_change: true })
+    let role = Role::named(&form.text("access"));
+    let request = chosen_customer(&form, role.is_some()).and_then(|smart_account| {
+        Ok(Request::CreateUser {
+            name,
+            smart_account,
+            role: role.unwrap_or_default(),
+            password_hash: hash?,
+            must_change: true,
+        })
     });
     let shell = act(&app, &viewer, shell, form, request, Some(("Temporary password", password))).await;
     users(&app, &viewer, shell, &uri).await
 }
 
+async fn role_form(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
+    let name = query(&uri, "name");
+    let user = app.read(&viewer, move |snapshot, _| known_user(snapshot, &name)).await?;
+    let fields = [
+        field("user", "User").kind("fixed").value(&user.name),
+        field("role", "Role").select(LIMITED_ROLES.into_iter().chain([OPERATOR])).value(user.role.name()),
+    ];
+    let form = Fields::new("", "", "Change role", fields).says("The role applies at once. The user stays signed in.");
+    Ok(viewer.shell(USERS, "Change role").form(form.cancel(USERS)).page())
+}
+
+async fn change_role(
+    State(app): State<Arc<App>>,
+    Extension(viewer): Extension<Viewer>,
+    uri: Uri,
+    form: Form,
+) -> Answer {
+    let name = query(&uri, "name");
+    let request = match Role::named(&form.text("role")) {
+        // The response is the list of users, which the viewer could no longer see.
+        _ if name == viewer.user.name => Err(Problem::invalid("only another operator can change your role")),
+        Some(role) => Ok(Request::SetRole { name, role }),
+        None => Err(Problem::invalid("choose a role")),
+    };
+    let shell = act(&app, &viewer, viewer.shell(USERS, "Users"), Form::default(), request, None).await;
+    users(&app, &viewer, shell, &Uri::from_static(USERS)).await
+}
+
 async fn confirm_change(Extension(viewer): Extension<Viewer>, Path(verb): Path<String>, uri: Uri) -> Answer {
     let (_, button, says) = VERBS.into_iter().find(|(path, ..)| *path == verb).ok_or_else(not_found)?;
     let form = Fields::new("", "", button, [field("user", "User").kind("fixed").value(query(&uri, "name"))]);
-    Ok(viewer.operator()?.shell(USERS, button).form(form.says(says).cancel(USERS)).page())
+    Ok(viewer.shell(USERS, button).form(form.says(says).cancel(USERS)).page())
 }
 
 async fn change_user(
@@ -154,7 +209,7 @@ async fn change_user(
     Path(verb): Path<String>,
     uri: Uri,
 ) -> Answer {
-    let (shell, name, password) = (viewer.operator()?.shell(USERS, "Users"), query(&uri, "name"), random::token());
+    let (shell, name, password) = (viewer.shell(USERS, "Users"), query(&uri, "name"), random::token());
     let request = match verb.as_str() {
         // So an operator always remains, and one's own changes need the password.
         _ if name == viewer.user.name => Err(Problem::invalid("only another operator can do this to your user")),
@@ -172,11 +227,12 @@ async fn change_user(
 }
 
 async fn tokens(app: &App, viewer: &Viewer, shell: Shell, uri: &Uri) -> Answer {
-    let all = app.read(viewer.operator()?, |snapshot, _| list_tokens(snapshot)).await?;
+    let all = app.read(viewer, |snapshot, _| list_tokens(snapshot)).await?;
     let row = |token: &TokenRow| {
         let name = Cell::from(&token.description).below(Cell::from(&token.id).class("mono"));
         let revoke = Verb::link("Revoke", href("/tokens/revoke", [("id", token.id.as_str())]));
-        let access = if token.billing { "Billing".into() } else { sees(token.smart_account.as_ref()) };
+        let role = if token.billing { Role::Billing } else { Role::Operator };
+        let access = sees(token.smart_account.as_ref(), role);
         Row::new(cells![name, access, Time(token.created), &token.created_by], [revoke])
     };
     let table =
@@ -201,11 +257,13 @@ async fn create_token(
     let once = Some(form.text("once")).filter(|once| !once.is_empty()).unwrap_or_else(random::token);
     let (id, secret) = (hex::encode(&pki::sha256(once.as_bytes())[..16]), random::token());
     let (description, hash) = (form.text("description"), Digest::of(secret.as_bytes()));
-    let request = match form.text("access") == BILLING.0 {
-        true if form.text("smart").is_empty() => Ok(Request::CreateBillingToken { id, description, hash }),
-        true => Err(Problem::invalid("a billing token is for all customers; leave this empty").at("smart")),
-        false => access(&form).map(|smart_account| Request::CreateToken { id, description, smart_account, hash }),
-    };
+    let request =
+        match form.text("access") == BILLING.0 {
+            true if form.text("smart").is_empty() => Ok(Request::CreateBillingToken { id, description, hash }),
+            true => Err(Problem::invalid("a billing token is for all customers; leave this empty").at("smart")),
+            false => chosen_customer(&form, form.text("access") == OPERATOR.0)
+                .map(|smart_account| Request::CreateToken { id, description, smart_account, hash }),
+        };
     let shell = act(&app, &viewer, viewer.shell(TOKENS, "Tokens"), form, request, Some(("Bearer token", secret))).await;
     tokens(&app, &viewer, shell, &uri).await
 }
@@ -213,7 +271,7 @@ async fn create_token(
 async fn confirm_revoke(Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
     let form = Fields::new("", "", "Revoke", [field("token", "Token").kind("fixed").value(query(&uri, "id"))]);
     let form = form.says("Requests that use this token are rejected immediately.").cancel(TOKENS);
-    Ok(viewer.operator()?.shell(TOKENS, "Revoke token").form(form).page())
+    Ok(viewer.shell(TOKENS, "Revoke token").form(form).page())
 }
 
 async fn revoke(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {

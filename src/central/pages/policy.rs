@@ -169,7 +169,7 @@ async fn page(app: &App, viewer: &Viewer, uri: &Uri, entered: Entered) -> Answer
 }
 
 pub async fn form(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
-    page(&app, viewer.operator()?, &uri, Entered::default()).await
+    page(&app, &viewer, &uri, Entered::default()).await
 }
 
 pub async fn save(
@@ -178,7 +178,7 @@ pub async fn save(
     uri: Uri,
     mut form: Form,
 ) -> Answer {
-    let ([smart_account, virtual_account, tag], caller) = (place(&uri), viewer.operator()?.caller());
+    let ([smart_account, virtual_account, tag], caller) = (place(&uri), viewer.caller());
     let back = customer::page_of(&smart_account);
     // The catalog's lock: a rule that changes there during this save would become an exception here.
     let _lock = app.edits.lock("license", &tag).await;

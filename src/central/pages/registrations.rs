@@ -22,7 +22,7 @@ pub const COLUMNS: &[Column] =
 
 pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
     let list = |snapshot: &Snapshot, _: &Caller, window| list_registrations(snapshot, None, window);
-    let table = app.table(viewer.operator()?, &Asked::read(&uri), (COLUMNS, ""), list, row).await?;
+    let table = app.table(&viewer, &Asked::read(&uri), (COLUMNS, ""), list, row).await?;
     let table = table.search("ID or account").empty("No invitations yet.").counting_all();
     Ok(viewer
         .shell("/registrations", "Invitations")

@@ -2,7 +2,7 @@
 
 use super::accounts::customer;
 use super::{Answer, App, Viewer, unexpected};
-use crate::api::{Reply, Request};
+use crate::api::{Access, Reply, Request};
 use crate::caller::Caller;
 use crate::servers::{ServerRow, list_servers, server_rows};
 use crate::store::{RESUME, ServerStatus, Snapshot};
@@ -55,7 +55,8 @@ pub fn status(row: &ServerRow, now: Millis) -> Badge {
 }
 
 pub fn verbs(row: &ServerRow, viewer: &Viewer) -> Vec<Verb> {
-    let (operator, account) = (viewer.is_operator(), row.account.as_deref().unwrap_or_default());
+    let operator = viewer.may(Access::Operators);
+    let account = row.account.as_deref().unwrap_or_default();
     let mut actions = Vec::new();
     if operator && matches!(row.current_status(), ServerStatus::Silent | ServerStatus::Contested) {
         actions.push(Action::Readopt);
@@ -163,7 +164,7 @@ impl Action {
 
 async fn rows_of(app: &App, viewer: &Viewer, uid: &str) -> Result<Vec<ServerRow>, Response> {
     let uid = uid.to_owned();
-    app.read(viewer.operator()?, move |snapshot, caller| server_rows(snapshot, caller, &snapshot.server(&uid)?)).await
+    app.read(viewer, move |snapshot, caller| server_rows(snapshot, caller, &snapshot.server(&uid)?)).await
 }
 
 pub async fn confirm(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
@@ -179,7 +180,7 @@ pub async fn confirm(State(app): State<Arc<App>>, Extension(viewer): Extension<V
         let warning = ServerRow::revocation_warning(&rows_of(&app, &viewer, &server).await?);
         question.extend(warning.map(|warning| format!(" {warning}")));
     }
-    let shell = viewer.operator()?.shell(action.page(), action.word());
+    let shell = viewer.shell(action.page(), action.word());
     let copy = contested
         .then(|| field("copy", "Copy").required().hint("The correct server shows this name when it synchronizes."));
     let fields =

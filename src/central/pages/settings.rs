@@ -5,6 +5,7 @@ use super::{Answer, App, Viewer, refused};
 use crate::access::all_users;
 use crate::api::Request;
 use crate::backups::last_backup;
+use crate::caller::Role;
 use crate::settings::{BACKUP_FOLDER, GROUPS, load_settings};
 use axum::extract::State;
 use axum::{Extension, Router};
@@ -40,7 +41,7 @@ async fn page_of(app: &App, shell: Shell) -> Answer {
 }
 
 async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Answer {
-    let shell = viewer.operator()?.shell(HREF, "Settings");
+    let shell = viewer.shell(HREF, "Settings");
     page_of(&app, shell).await
 }
 
@@ -54,7 +55,7 @@ async fn test(app: &App, form: &Form) -> Result<Option<Tested>, String> {
     others.retain(|user| user.directory_kind() != Some(Directory::Ldap));
     let role = |person: &Person| match others.iter().any(|user| user.name.eq_ignore_ascii_case(&person.name)) {
         true => Err("Another user of central has this name."),
-        false => role(person, Directory::Ldap, &directories.settings).or(Err("No group has a role.")),
+        false => role(person, Directory::Ldap, &directories.settings).map(Role::name).or(Err("No group has a role.")),
     };
     directories.test_person(&name, role).await.map(Some)
 }
@@ -72,7 +73,7 @@ async fn save(
     Extension(viewer): Extension<Viewer>,
     request: axum::extract::Request,
 ) -> Answer {
-    let (mut shell, tests) = (viewer.operator()?.shell(HREF, "Settings"), request.uri().path() == TEST);
+    let (mut shell, tests) = (viewer.shell(HREF, "Settings"), request.uri().path() == TEST);
     let mut form = Form::with_files(request).await?;
     let result = match commit(&app, &viewer, &mut form).await {
         Err(error) => Err(error),

@@ -52,7 +52,7 @@ fn row(hook: WebhookRow) -> Row {
 }
 
 async fn list(app: &App, viewer: &Viewer, shell: Shell) -> Answer {
-    let all = app.read(viewer.operator()?, |snapshot, _| list_webhooks(snapshot)).await?;
+    let all = app.read(viewer, |snapshot, _| list_webhooks(snapshot)).await?;
     let fields = [
         field("name", "Name").required(),
         field("url", "Address").kind("url").required().hint("Must start with https://."),
@@ -97,7 +97,7 @@ async fn confirm(Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
     let name = field("webhook", "Webhook").kind("fixed").value(query(&uri, "name"));
     let form = Fields::new("", "", "Delete", [name])
         .says("The webhook receives no more events. Pending events are discarded.");
-    Ok(viewer.operator()?.shell(HREF, "Delete webhook").form(form.cancel(HREF)).page())
+    Ok(viewer.shell(HREF, "Delete webhook").form(form.cancel(HREF)).page())
 }
 
 async fn delete(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {

@@ -2,7 +2,7 @@
 
 use super::{invalid, no_token};
 use crate::api::{Reply, Request, entity_tag};
-use crate::caller::{BillingToken, Caller};
+use crate::caller::Caller;
 use crate::refusal::CentralError;
 use crate::shared::Shared;
 use crate::store::Snapshot;
@@ -13,7 +13,6 @@ use axum::http::header::{ETAG, IF_MATCH, IF_NONE_MATCH};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderName, StatusCode};
 use axum::response::{IntoResponse, Response};
-use documents::RefusalReason;
 use license::Millis;
 use net::Problem;
 use orders::Day;
@@ -26,7 +25,6 @@ pub type Answer = Result<Response, Problem>;
 pub struct Call {
     shared: Shared,
     caller: Caller,
-    billing: bool,
     /// The `Idempotency-Key` of a change.
     key: Option<String>,
     /// The `If-Match` of a change.
@@ -46,7 +44,6 @@ impl FromRequestParts<Shared> for Call {
         Ok(Self {
             shared: shared.clone(),
             caller,
-            billing: parts.extensions.get::<BillingToken>().is_some(),
             key: key.map(str::to_owned),
             expected: if changes { tags(&parts.headers, IF_MATCH) } else { Vec::new() },
             known: tags(&parts.headers, IF_NONE_MATCH),
@@ -79,28 +76,18 @@ impl Call {
         Self { key: None, expected: Vec::new(), ..self.clone() }
     }
 
-    fn check_role(&self, request: &Request) -> Result<(), Problem> {
-        if self.billing && !request.plan().access.allows_billing() {
-            let message = "a billing token manages only customers and orders; use the token of an operator";
-            return Err(RefusalReason::Denied.problem(message.to_owned()));
-        }
-        Ok(())
-    }
-
     /// Reads a part of what `request` would return, with the same rights.
     pub async fn read<T: Send + 'static>(
         self,
         request: Request,
         work: impl FnOnce(&Snapshot, &Caller) -> Result<T, CentralError> + Send + 'static,
     ) -> Result<T, Problem> {
-        self.check_role(&request)?;
         let Self { shared, caller, .. } = self;
         let access = request.plan().access;
         shared.read(move |snapshot| access.check(&caller).and_then(|()| work(snapshot, &caller))).await
     }
 
     pub async fn reply(self, mut request: Request) -> Result<Reply, Problem> {
-        self.check_role(&request)?;
         // A dry run leaves the key free for the change itself.
         let is_dry_run = request.plan().only_reads;
         if !self.expected.is_empty() {

@@ -16,7 +16,7 @@ mod servers;
 pub use call::Sent;
 
 use crate::access::find_token;
-use crate::caller::{BillingToken, Caller};
+use crate::caller::{Caller, Role};
 use crate::metrics::{METRICS_PATH, metrics_page};
 use crate::shared::Shared;
 use axum::extract::rejection::{PathRejection, QueryRejection};
@@ -96,11 +96,9 @@ async fn admit(
     if let Err(problem) = check_length(request.headers(), MAX_DOCUMENT_BYTES) {
         return problem.into_response();
     }
-    let caller = Caller { actor: format!("token {}", token.id), smart_account: token.smart_account };
+    let role = if token.billing { Role::Billing } else { Role::Operator };
+    let caller = Caller { actor: format!("token {}", token.id), smart_account: token.smart_account, role };
     request.extensions_mut().insert(caller);
-    if token.billing {
-        request.extensions_mut().insert(BillingToken);
-    }
     next.run(request).await
 }
 

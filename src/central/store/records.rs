@@ -1,6 +1,7 @@
 //! The records of central: smart accounts, their purchased licenses, and the on-prem servers with their accounts.
 
 use super::{CustomerDetails, RegistrationStatus, ServerStatus, key};
+use crate::caller::Role;
 use documents::{Der, Digest, LicenseTerms, Life};
 use license::{Directory, DirectoryEntry, Millis, Sealed, Totp};
 use pki::jws::Jwk;
@@ -514,8 +515,11 @@ impl Audit {
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct UserRecord {
     pub name: String,
-    /// The user sees only this smart account, and changes nothing. `None`: an operator of the vendor.
+    /// The user sees only this smart account, and changes nothing. `None`: a user of the vendor.
     pub smart_account: Option<String>,
+    /// Has no effect if there is a `smart_account`.
+    #[serde(default)]
+    pub role: Role,
     /// An Argon2id hash in PHC string format.
     pub password_hash: String,
     /// Another user has set the password.

@@ -1,6 +1,6 @@
 //! A vendor moves in, by clicks: 500 customers from a spreadsheet, and a webhook for the shop.
 
-use central::admin::{Caller, Reply, Request};
+use central::admin::{Caller, Reply, Request, Role};
 use central::{Service, serve};
 use machine::wall_clock;
 use std::path::PathBuf;
@@ -33,7 +33,10 @@ fn an_operator_imports_500_customers_and_adds_a_webhook() {
     let (name, passwords) = ("olga".to_owned(), pki::passwords::Passwords::default());
     let password_hash = runtime.block_on(passwords.hash(&name, PASSWORD.to_owned().into(), 1)).unwrap();
     service
-        .request(&caller, Request::CreateUser { name, smart_account: None, password_hash, must_change: false })
+        .request(
+            &caller,
+            Request::CreateUser { name, smart_account: None, role: Role::Operator, password_hash, must_change: false },
+        )
         .unwrap();
     let (listen, hosts) = ("127.0.0.1:0".parse().unwrap(), ["127.0.0.1".to_owned()]);
     let central = runtime.block_on(serve::start(service, &home.0, listen, &hosts, wall_clock())).unwrap();

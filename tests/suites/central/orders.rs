@@ -196,7 +196,7 @@ fn entitle_changes_one_term_and_keeps_what_it_is_not_told() {
 fn orders_follow_a_new_name_and_outlive_their_account() {
     let shop = Shop::new();
     shop.add("A", json!([year(10)])).unwrap();
-    let customer = Caller { actor: "bob".into(), smart_account: Some("Example".into()) };
+    let customer = Caller { actor: "bob".into(), smart_account: Some("Example".into()), ..operator() };
     let show = |caller| shop.ask_as(caller, json!({"show-order": {"order": "A"}}));
     shop.ask(json!({"rename-virtual-account": of_customer(json!({"name": "V"}))})).unwrap();
     assert_eq!(show(&customer).unwrap()["holdings"][0]["today"], 10);

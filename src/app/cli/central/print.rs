@@ -63,11 +63,13 @@ pub fn list(format: Format, reply: Reply) -> Result<(), CliError> {
         }
         Reply::Users(users) => {
             let row = |user: UserRow| {
+                let role = if user.smart_account.is_some() { "customer" } else { user.role.name() };
                 Row::new()
                     .with("user", cell(user.name))
                     .with("sees", cell(user.smart_account.unwrap_or_else(|| "everything".into())))
                     .with("created", time(user.created.0))
                     .with("mustChangePassword", cell(user.must_change))
+                    .with("role", cell(role))
             };
             print_list(format, "users", &users.into_iter().map(row).collect::<Vec<_>>());
         }

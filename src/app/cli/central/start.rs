@@ -6,7 +6,7 @@ use super::super::files;
 use super::super::output::put;
 use super::service::{has_service, start_service};
 use super::{DEFAULT_DIR, ServeArgs, ask, failed, nobody_serves, open, serve, unexpected};
-use central::admin::{PUBLIC_HOST, Reply, Request};
+use central::admin::{PUBLIC_HOST, Reply, Request, Role};
 use central::{CentralError, DEFAULT_PORT, Keys, PublicHost, StoreError};
 use std::net::{Ipv6Addr, SocketAddr};
 use std::path::{Path, PathBuf};
@@ -89,7 +89,7 @@ pub async fn next_steps(dir: &Path) -> Result<String, CliError> {
 /// How to get the first login, if the web UI has no operator yet. Otherwise it is empty.
 async fn first_login(dir: &Path) -> Result<String, CliError> {
     let Reply::Users(users) = ask(dir, Request::ListUsers).await? else { return Err(unexpected()) };
-    if users.iter().any(|user| user.smart_account.is_none()) {
+    if users.iter().any(|user| user.smart_account.is_none() && user.role == Role::Operator) {
         return Ok(String::new());
     }
     let mut command = "licraft central user create NAME".to_owned();

@@ -6,16 +6,18 @@ use super::super::password::{Password, PasswordFile};
 use super::super::terminal::Yes;
 use super::print::{done, list};
 use super::{ask, unexpected};
-use central::admin::{Reply, Request};
+use central::admin::{Reply, Request, Role};
 use clap::Subcommand;
+use clap::builder::{PossibleValuesParser, TypedValueParser};
 use license::MIN_PASSWORD_BYTES;
 use pki::passwords::Passwords;
 use std::path::Path;
 
-/// Manage the users of central's web UI: operators, and users who see one smart account.
+/// Manage the users of central's web UI: operators, sellers, readers, and users who see one smart account.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
   licraft central user create ann
+  licraft central user create sam --role seller
   licraft central user create bob --smart-account Example
   licraft central user list")]
 pub struct Args {
@@ -28,13 +30,18 @@ enum Verb {
     /// Create a user. A generated password is shown once, and must be changed at the first sign-in.
     #[command(after_help = "Examples:
   licraft central user create ann
+  licraft central user create sam --role seller
   licraft central user create bob --smart-account Example --password-file password.txt")]
     Create {
         /// The name to sign in with.
         name: String,
-        /// Only for this smart account: view it, and upload its request files. Default: an operator.
+        /// Only for this smart account: view it, and upload its request files.
         #[arg(long, value_name = "NAME")]
         smart_account: Option<String>,
+        /// An operator does everything, a seller manages customers and sales, and a reader views all customers.
+        /// Default: operator.
+        #[arg(long, value_parser = roles(), conflicts_with = "smart_account")]
+        role: Option<Role>,
         #[command(flatten)]
         password: PasswordFile,
     },
@@ -42,6 +49,16 @@ enum Verb {
     #[command(after_help = "Examples:
   licraft central user list -o json")]
     List,
+    /// Change the role of a user. It applies immediately, even if the user is signed in.
+    #[command(after_help = "Examples:
+  licraft central user role sam reader")]
+    Role {
+        /// The name to sign in with.
+        name: String,
+        /// The new role.
+        #[arg(value_parser = roles())]
+        role: Role,
+    },
     /// Change the password of a user. The user is signed out everywhere.
     #[command(after_help = "Examples:
   licraft central user passwd ann
@@ -70,13 +87,18 @@ enum Verb {
     },
 }
 
+fn roles() -> impl TypedValueParser<Value = Role> {
+    PossibleValuesParser::new(Role::OF_USERS.map(Role::name)).try_map(|name| Role::named(&name).ok_or("not a role"))
+}
+
 pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError> {
     match args.verb {
         Verb::List => list(format, ask(dir, Request::ListUsers).await?),
-        Verb::Create { name, smart_account, password } => {
+        Verb::Create { name, smart_account, role, password } => {
+            let role = role.unwrap_or_default();
             let password = password.password(&name)?;
             let (password_hash, must_change) = (hash(&name, &password).await?, password.made);
-            let request = Request::CreateUser { name: name.clone(), smart_account, password_hash, must_change };
+            let request = Request::CreateUser { name: name.clone(), smart_account, role, password_hash, must_change };
             said(format, ask(dir, request).await?, &name, &password)
         }
         Verb::Passwd { name, password } => {
@@ -85,6 +107,7 @@ pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError>
             let request = Request::SetPassword { name: name.clone(), password_hash, must_change };
             said(format, ask(dir, request).await?, &name, &password)
         }
+        Verb::Role { name, role } => done(format, ask(dir, Request::SetRole { name, role }).await?),
         Verb::ResetTotp { name } => done(format, ask(dir, Request::ResetTotp { name }).await?),
         Verb::Delete { name, yes } => {
             yes.confirm(&format!("Delete user {name}?"))?;
