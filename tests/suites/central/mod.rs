@@ -41,6 +41,7 @@ mod schedules;
 mod selling;
 mod shop;
 mod silence;
+mod staff;
 mod states;
 mod stripe;
 mod subscriptions;
