@@ -177,6 +177,10 @@ impl State {
                 differs(found, what(kind.as_str()), alert.is_some(), expected);
                 alerts += usize::from(expected);
             }
+            let expected = self.expiring_maintenance(pool);
+            let alert = self.maintenance_alert_key(pool).and_then(|key| self.alert(&key));
+            differs(found, what("alert about the maintenance"), alert.is_some(), expected.is_some());
+            alerts += usize::from(expected.is_some());
         }
         for ((va, license), (count, _)) in used {
             found.push(format!("{count} of license {license} are used in virtual account {va} without a pool."));

@@ -87,6 +87,7 @@ impl Scope<'_> {
     /// The things in the source of an alert: `ACCOUNT/VIRTUAL ACCOUNT/TAG`, a part of it, or a node.
     #[must_use]
     pub fn source(&self, source: &str) -> Vec<Named> {
+        let source = source.strip_suffix(license::State::MAINTENANCE_SUFFIX).unwrap_or(source);
         let mut parts = source.splitn(3, '/');
         let Some(account) = parts.next().and_then(|name| self.state.account_by_name(name)) else {
             return self.nodes().collect();

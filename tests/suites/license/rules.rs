@@ -20,6 +20,7 @@ mod jobs;
 mod keys;
 mod life;
 mod machines;
+mod maintenance;
 mod messages;
 mod notices;
 mod parts;

@@ -99,8 +99,14 @@ fn defaults(version: u64) -> Server {
         policy: Policy { grace_days, ..Policy::default() },
         ..entitlement(tag, vec![Term { start, end, ..perpetual(1) }])
     };
-    let sold =
-        vec![sold("ENDED", None, Some(day(1))), sold("GRACE", Some(100), Some(day(1))), sold("RULED", None, None)];
+    let mut maintained = sold("MAINTAINED", None, None);
+    maintained.policy.maintenance_until = Some(day(100).day());
+    let sold = vec![
+        sold("ENDED", None, Some(day(1))),
+        sold("GRACE", Some(100), Some(day(1))),
+        sold("RULED", None, None),
+        maintained,
+    ];
     let Outcome::SyncBegun { seq } = server.run(Command::BeginSync { account }) else { panic!() };
     server.run(complete(account, seq, sold));
     let license = server.state.license_by_tag(account, "RULED").unwrap().id;
@@ -109,6 +115,7 @@ fn defaults(version: u64) -> Server {
 
     // The grace period of ENDED is over, and that of GRACE has six days left.
     server.run_at(day(95), Command::PassTime);
+    assert_eq!(server.state.alerts().any(|alert| alert.key.kind == AlertKind::LicensesExpiring), is_new);
     let token = [120; 32];
     server.run(create_token(va, token, 30, 0, false));
     let not_before = server.state.now();

@@ -57,6 +57,8 @@ pub fn convert(apply: &mut Apply<'_>) {
         // Its record now includes the values, so it is written again.
         edit_alert(apply.state, &stored.place, apply.changes);
     }
+    // The end of the maintenance now raises an alert.
+    apply.watch_terms_anew();
 }
 
 /// The record that holds an alert.

@@ -48,6 +48,15 @@ impl AlertValues {
                 ),
                 RENEW,
             ),
+            Self::MaintenanceExpiring { virtual_account, license, end, has_ended } => text(
+                format!(
+                    "The maintenance for {license} in {virtual_account} {} on {}. Versions released by that day keep \
+                     running, but later releases will be denied.",
+                    if *has_ended { "expired" } else { "expires" },
+                    end.last_day()
+                ),
+                "Renew the maintenance with the vendor, then run `licraft sync now`.",
+            ),
             Self::LicensesExpired { virtual_account, license, quantity, end, stop, grace } => text(
                 format!(
                     "The subscription for {} in {virtual_account} expired on {}. {}",

@@ -150,6 +150,9 @@ values! {
         #[kind = AlertKind::PortUnavailable]
         PortUnavailable { node: Text, listen_address: Text, purpose: Text, diagnosis: Text, step: Text },
         #[kind = AlertKind::ProductsStranded] NodesUnadvertised { nodes: Vec<Text> },
+        /// `end` is the first moment after the last day of the maintenance.
+        #[kind = AlertKind::LicensesExpiring]
+        MaintenanceExpiring { virtual_account: VirtualAccountName, license: Text, end: Millis, has_ended: bool },
     }
 }
 

@@ -19,6 +19,8 @@ use std::collections::{BTreeMap, BTreeSet};
 pub enum AlertCause {
     /// Terms of an account end at this time. The kind says whether they will expire, have expired or are suspended.
     TermEnd(AccountId, AlertKind, Millis),
+    /// The maintenance of an account's licenses ends at this time.
+    MaintenanceEnd(AccountId, Millis),
     LostNode(String),
     /// Synchronizations with this vendor's central fail.
     Central(VendorId),
@@ -74,6 +76,10 @@ impl<'a> AlertCauses<'a> {
         use AlertKind as Kind;
         let term_end = |alert: &Alert| Some(AlertCause::TermEnd(alert.account?, alert.key.kind, alert.due?));
         match (alert.key.kind, alert.values.as_deref()) {
+            // Beneath a term that ends on the same day, it would be hidden.
+            (_, Some(AlertValues::MaintenanceExpiring { end, .. })) => {
+                Some(AlertCause::MaintenanceEnd(alert.account?, *end))
+            }
             (Kind::LicensesExpiring | Kind::LicensesExpired | Kind::LicensesSuspended, _) => term_end(alert),
             (Kind::InsufficientLicenses | Kind::LicensesDenied | Kind::LicensesRunningOut, _) => {
                 term_end(*self.ended.get(alert.key.source.as_str()).filter(|ended| explains(ended, alert))?)
@@ -191,7 +197,7 @@ impl<'a> AlertGroup<'a> {
             (AlertCause::Central(_), kind) => u8::from(kind != AlertKind::SynchronizationFailed),
             (AlertCause::WrongClock, AlertKind::ClockSkew) => u8::from(!is_about_clock(&alert.key)),
             (AlertCause::WrongClock, _) => 2,
-            (AlertCause::Unsynchronized(_) | AlertCause::Single(_), _) => 0,
+            (AlertCause::MaintenanceEnd(..) | AlertCause::Unsynchronized(_) | AlertCause::Single(_), _) => 0,
         };
         members.sort_by_key(|alert| (distance(alert), Reverse(alert.severity), alert.raised, &alert.key));
         Self { cause, members }

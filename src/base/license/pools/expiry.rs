@@ -1,4 +1,4 @@
-//! Which ends of terms deserve an alert, and when a pool must be evaluated again for them.
+//! Which ends of terms and of maintenance deserve an alert, and when a pool must be evaluated again for them.
 
 use super::{LICENSES_EXPIRED_SHOWN, Pool};
 use crate::alerts::AlertKind;
@@ -15,6 +15,8 @@ const MONTH: std::ops::RangeInclusive<u64> = 27 * Millis::DAY..=32 * Millis::DAY
 const SHOWN_AFTER_GRACE: u64 = 30 * Millis::DAY;
 /// No alert about an ended term lasts longer: the longest grace period, and the time after it.
 const LONGEST_SHOWN: u64 = MAX_GRACE_DAYS * Millis::DAY + SHOWN_AFTER_GRACE;
+/// The alert about the maintenance stays this long after its end. Many customers choose not to renew it.
+const SHOWN_AFTER_MAINTENANCE: u64 = 30 * Millis::DAY;
 /// The use of this many days tells whether a lower quantity is enough.
 const RECENT_DAYS: u64 = 30;
 
@@ -52,8 +54,8 @@ impl State {
         }
     }
 
-    /// The next time at which the terms of a pool have an effect. It does not depend on the policy, which can change
-    /// while the pool is in the index.
+    /// The next time at which the terms of a pool have an effect. Of the policy, it depends only on the end of the
+    /// maintenance. Whoever changes that end must move the pool in the index.
     pub(crate) fn next_boundary(&self, pool: &Pool) -> Option<Millis> {
         let lead = self.settings.licenses_expiring();
         let before = |end: Millis| [lead, NOTICE].map(|lead| Millis(end.0.saturating_sub(lead)));
@@ -61,7 +63,29 @@ impl State {
         // A grace period has whole days.
         let next_day = |end: Millis| end.plus(((pool.evaluated.0 - end.0) / Millis::DAY + 1) * Millis::DAY);
         let daily = pool.past_losses(LONGEST_SHOWN).map(|(end, _)| next_day(end));
-        fixed.filter(|at| *at > pool.evaluated).chain(daily).chain(pool.next_start(pool.evaluated)).min()
+        let maintenance = self
+            .maintenance_end(pool)
+            .into_iter()
+            .flat_map(|end| [Millis(end.0.saturating_sub(lead)), end, end.plus(SHOWN_AFTER_MAINTENANCE)]);
+        let coming = fixed.chain(maintenance).filter(|at| *at > pool.evaluated);
+        coming.chain(daily).chain(pool.next_start(pool.evaluated)).min()
+    }
+
+    /// The end of the maintenance, if a term of the pool goes on after it. Otherwise the alerts about terms say enough.
+    pub(crate) fn maintenance_end(&self, pool: &Pool) -> Option<Millis> {
+        if !self.is_upgraded() {
+            return None;
+        }
+        let end = self.license(pool.license)?.policy.maintenance_end()?;
+        pool.outlasts(end.max(pool.evaluated)).then_some(end)
+    }
+
+    /// The same while it deserves an alert: it is near, or it has passed and is still news.
+    pub(crate) fn expiring_maintenance(&self, pool: &Pool) -> Option<Millis> {
+        let end = self.maintenance_end(pool)?;
+        let is_near = end <= pool.evaluated.plus(self.settings.licenses_expiring());
+        let is_news = pool.evaluated < end.plus(SHOWN_AFTER_MAINTENANCE);
+        (is_near && is_news).then_some(end)
     }
 
     /// The next end of a term that deserves an alert, and how many licenses it takes away.

@@ -95,6 +95,16 @@ impl State {
         Some(AlertKey { kind, source: self.pool_alert_source(pool.va, pool.license)? })
     }
 
+    /// What follows the source of a pool in the alert about its maintenance. That alert can be open beside the one
+    /// about an expiring term, which has the same kind.
+    pub const MAINTENANCE_SUFFIX: &str = ": maintenance";
+
+    pub(crate) fn maintenance_alert_key(&self, pool: &Pool) -> Option<AlertKey> {
+        let mut key = self.pool_alert_key(AlertKind::LicensesExpiring, pool)?;
+        key.source.push_str(Self::MAINTENANCE_SUFFIX);
+        Some(key)
+    }
+
     /// The source of alerts about a license in a virtual account. It is unique, because names never contain `/`.
     #[must_use]
     pub fn pool_alert_source(&self, va: VirtualAccountId, license: LicenseId) -> Option<String> {

@@ -144,6 +144,13 @@ impl Policy {
         self.maintenance_until.is_some() && self.attributes.get(name).is_some_and(|given| given == value)
     }
 
+    /// The first moment after the last day of the maintenance.
+    pub(crate) fn maintenance_end(&self) -> Option<Millis> {
+        let last_day: jiff::civil::Date = self.maintenance_until.as_deref()?.parse().ok()?;
+        let since_epoch = last_day.duration_since(jiff::civil::date(1970, 1, 1));
+        Some(Millis(u64::try_from(since_epoch.as_millis()).ok()?).plus(Millis::DAY))
+    }
+
     /// Why this version may not run. An empty release date is before all others.
     pub(crate) fn bars(&self, version: &str, release_date: &str) -> Option<Denial> {
         if self.versions.as_ref().is_some_and(|range| !range.contains(version)) {

@@ -51,9 +51,10 @@ impl Apply<'_> {
     fn alert_keys(&self, id: VirtualAccountId) -> Vec<AlertKey> {
         let pools =
             self.state.pools(id).flat_map(|p| AlertKind::OF_POOLS.map(|kind| self.state.pool_alert_key(kind, p)));
+        let maintenance = self.state.pools(id).map(|pool| self.state.maintenance_alert_key(pool));
         let instances = [AlertKind::FailedToConnect, AlertKind::FailedToRenew];
         let instances = instances.map(|kind| self.state.instances_alert_key(kind, id));
-        pools.chain(instances).flatten().collect()
+        pools.chain(maintenance).chain(instances).flatten().collect()
     }
 
     pub fn delete_virtual_account(&mut self, id: VirtualAccountId) -> Done {

@@ -1,4 +1,4 @@
-//! Alerts that follow from a pool: too few licenses, and terms that end soon or have ended.
+//! Alerts that follow from a pool: too few licenses, and terms or maintenance that end soon or have ended.
 
 use crate::alerts::AlertKind;
 use crate::basics::Millis;
@@ -43,6 +43,24 @@ impl Apply<'_> {
             self.drop_pool_alert(AlertKind::LicensesExpiring, pool);
         }
         self.alert_ended_term(pool, announced);
+        self.alert_maintenance(pool);
+    }
+
+    /// It stays minor after the end, because no installed product stops.
+    fn alert_maintenance(&mut self, pool: &Pool) {
+        let Some(key) = self.state.maintenance_alert_key(pool) else { return };
+        let Some(end) = self.state.expiring_maintenance(pool) else { return self.drop_alert(&key) };
+        let Some((va, license)) = self.state.virtual_account(pool.va).zip(self.state.license(pool.license)) else {
+            return;
+        };
+        let values = AlertValues::MaintenanceExpiring {
+            virtual_account: va.into(),
+            license: Text::new(&license.name),
+            end,
+            has_ended: end <= pool.evaluated,
+        };
+        let alert = NewAlert::new(key.source, Severity::Minor, values);
+        self.put_alert(alert.of_account(license.account).due(end));
     }
 
     /// An administrator may have acknowledged the alert months ago, so it is repeated before products stop.

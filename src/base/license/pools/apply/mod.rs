@@ -8,7 +8,7 @@ use crate::basics::{LicenseId, Millis, Reason, VirtualAccountId, refuse};
 use crate::history::Subject;
 use crate::messages::{EventValues, Text, VirtualAccountName};
 use crate::state::{Apply, Done, Outcome, State, overridable};
-use crate::terms::{Term, normal};
+use crate::terms::{License, Term, normal};
 use smallvec::SmallVec;
 use std::sync::Arc;
 
@@ -41,11 +41,23 @@ impl Apply<'_> {
         }
     }
 
+    /// Stores a license whose policy may have changed, which can move the next evaluation of its pools.
+    pub fn put_license(&mut self, license: License) {
+        let id = license.id;
+        let pools = self.state.pools_with_terms(license.account, id);
+        let boundaries = Vec::from_iter(pools.map(|pool| (pool.va, self.state.next_boundary(pool))));
+        self.state.licenses.put(license, self.changes);
+        for (va, old) in boundaries {
+            let new = self.state.pool(va, id).and_then(|pool| self.state.next_boundary(pool));
+            self.state.index.move_boundary(va, id, old, new);
+        }
+    }
+
     /// The setting or the rules for the alerts about terms have changed. Updates all pools, because that is rare.
     pub fn watch_terms_anew(&mut self) {
         let boundaries = |pool: &Pool| self.state.next_boundary(pool).map(|at| (at, pool.va, pool.license));
         self.state.index.boundaries = self.state.pools.values().filter_map(|pool| boundaries(pool)).collect();
-        let dated = |pool: &&Arc<Pool>| pool.ends().next().is_some();
+        let dated = |pool: &&Arc<Pool>| pool.ends().next().is_some() || self.state.maintenance_end(pool).is_some();
         for pool in self.state.pools.values().filter(dated).cloned().collect::<Vec<_>>() {
             self.alert_terms(&pool, self.announced_stop(&pool));
         }

@@ -93,7 +93,7 @@ impl Apply<'_> {
             self.former_graces.extend(known.map(|known| (known.id, announced(&known))));
             license.revision += 1;
             self.state.index.licenses.entry(account).or_default().insert(license.tag.clone(), license.id);
-            self.state.licenses.put(license, self.changes);
+            self.put_license(license);
         }
     }
 
