@@ -20,7 +20,7 @@ fn cause(kind: AlertKind) -> String {
             `queue-alert-minutes`; see [Unmet demand](../demand.md)"
             .into(),
         LicensesRunningOut => "the use of a license has reached the setting `licenses-in-use-percent`".into(),
-        LicensesExpiring => "a term ends [soon](../terms.md#alerts), and leaves fewer licenses".into(),
+        LicensesExpiring => "a term ends [soon](../terms.md#alerts), and leaves fewer licenses, or the maintenance of a license ends".into(),
         ProductsStranded => {
             "products [know too few addresses](../cluster.md#how-products-find-the-active-node) to reach the server, now \
              or after a failover"
