@@ -111,6 +111,7 @@ fn entitle(system: &System, accounts: usize) -> Result<()> {
                 name: Some(format!("Site {n} License {license}")),
                 quantity: Some(if license % 5 == 4 { 10 } else { 100_000 }),
                 billing: Some(if license % 2 == 0 { BillingKind::Prepaid } else { BillingKind::Usage }),
+                perpetual: true,
                 ..SetLicense::default()
             };
             send(&Request::SetLicense(entitle))?;

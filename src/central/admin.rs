@@ -17,9 +17,10 @@ pub use crate::settings::{PUBLIC_HOST, SettingRow};
 pub use crate::store::{CentralEvent, CustomerDetails, Order};
 pub use orders::moment::Moment;
 pub use orders::{
-    AddOrder, Attributes, Booking, BookingOptions, CancelOrder, CancelSubscription, ChangeOrder, ChangeSubscription,
-    Day, Effect, FindOrders, Grace, Holding, LineRow, LineStatus, NewLine, OrderAction, OrderEvent, OrderReply,
-    OrderRow, PolicyChange, QuantityFrom, Quote, RenewOrder, RenewSubscription, RenewalRules, SetLicense, SetPolicy,
-    Subscription, SubscriptionAction, SubscriptionEvent, SubscriptionItem, SubscriptionRow, SubscriptionState,
-    SubscriptionStatus, attribute, requires_release_date, rules_in_words, set_release_date_required, tag_and_quantity,
+    AddOrder, Attributes, BillingPeriod, Booking, BookingOptions, CancelOrder, CancelSubscription, ChangeOrder,
+    ChangeSubscription, Day, Effect, FindOrders, Grace, Holding, LineRow, LineStatus, NewLine, OrderAction, OrderEvent,
+    OrderReply, OrderRow, PaidUntil, PolicyChange, QuantityFrom, Quote, RenewOrder, RenewSubscription, RenewalRules,
+    SetLicense, SetPolicy, Subscription, SubscriptionAction, SubscriptionEvent, SubscriptionItem, SubscriptionRow,
+    SubscriptionState, SubscriptionStatus, attribute, requires_release_date, rules_in_words, set_release_date_required,
+    tag_and_quantity,
 };

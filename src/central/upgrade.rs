@@ -4,7 +4,7 @@ use crate::customers::index_looks;
 use crate::events::{seal_webhook_secrets, unroll_audit_ring};
 use crate::local_copies::save_before_upgrade;
 use crate::refusal::Result;
-use crate::sales::{ORDER_TABLE, found_catalog, identify_changes, turn_terms_into_orders};
+use crate::sales::{ORDER_TABLE, found_catalog, identify_changes, state_what_orders_implied, turn_terms_into_orders};
 use crate::servers::begin_copy;
 use crate::service::Service;
 use crate::settings::move_logins;
@@ -91,6 +91,7 @@ fn convert(service: &Service) -> Result<()> {
         let mut change = service.begin("upgrade")?;
         move_logins(&service.snapshot()?, &mut change)?;
         unroll_audit_ring(&service.snapshot()?, &mut change)?;
+        state_what_orders_implied(&service.snapshot()?, &mut change)?;
         change.meta.format = 7;
         service.finish(change)?;
     }

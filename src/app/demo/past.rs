@@ -12,7 +12,7 @@ use super::scene::Scene;
 use super::vendor::{LICENSES, Vendor, policy};
 use anyhow::{Context, Result};
 use central::admin::{
-    Caller, Day, OrderAction, Request, SetCatalog, SubscriptionItem, SubscriptionState, SubscriptionStatus,
+    BillingPeriod, Caller, Day, OrderAction, Request, SetCatalog, SubscriptionItem, SubscriptionState,
 };
 use customers::Customers;
 use example_corp::{BRANCH_LICENSES, ExampleCorp};
@@ -82,17 +82,14 @@ impl Past {
     fn sell(&self, customer: &str, subscription: &str, items: &[(&str, u64)], last_day: i64) -> Result<()> {
         self.step();
         let last_moment = Millis(self.today.0.saturating_add_signed(last_day * Millis::DAY.cast_signed()));
-        let items = items.iter().map(|&(tag, quantity)| SubscriptionItem { tag: tag.into(), quantity });
+        let items =
+            items.iter().map(|&(tag, quantity)| SubscriptionItem { tag: tag.into(), quantity, paid_until: None });
         let state = SubscriptionState {
-            customer: None,
             customer_name: Some(customer.into()),
-            virtual_account: None,
             items: items.collect(),
-            status: SubscriptionStatus::Active,
             paid_until: Some(Day::of(last_moment)),
-            perpetual: false,
-            ends: false,
-            event_time: None,
+            billing_period: Some(BillingPeriod::Yearly),
+            ..SubscriptionState::default()
         };
         self.vendor.ask(Request::Book(OrderAction::Set(subscription.into(), state).into())).map(drop)
     }

@@ -98,6 +98,7 @@ impl Vendor {
                 tag: tag.into(),
                 name: Some(name.into()),
                 quantity: Some(quantity),
+                perpetual: true,
                 billing: policy.meter.is_some().then_some(BillingKind::Usage),
                 policy,
                 ..SetLicense::default()

@@ -83,14 +83,8 @@ impl<'a> Plan<'a> {
 }
 
 /// Adds what only the reply knows.
-fn completed(mut event: CentralEvent, reply: &Reply) -> CentralEvent {
+fn completed(event: CentralEvent, reply: &Reply) -> CentralEvent {
     let done: &str = match reply {
-        Reply::Order(reply) => {
-            event = CentralEvent::about(&event.kind, &reply.order.smart_account, Some(&reply.order.virtual_account));
-            event.order = Some(reply.order.id.clone());
-            event.reference = reply.order.reference.clone();
-            &reply.done
-        }
         Reply::Reach(reach) => &reach.done,
         Reply::Done(done) => done,
         _ => "",

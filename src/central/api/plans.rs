@@ -255,7 +255,6 @@ plans! { |snapshot, caller, change| {
 }}
 
 fn book<'a>(booking: Booking) -> Plan<'a> {
-    let (_, event_kind) = booking.action.names();
     let is_dry_run = booking.options.dry_run;
     let record = Record::Booked(Box::new(booking.clone()));
     let may_invite = booking.may_invite();
@@ -267,7 +266,6 @@ fn book<'a>(booking: Booking) -> Plan<'a> {
         Ok(reply)
     })
     .dry_run(is_dry_run)
-    .event(CentralEvent::of_kind(event_kind))
     .if_match(record)
 }
 

@@ -34,7 +34,7 @@ pub struct Renewals {
     pub lapsed: Vec<Ending>,
 }
 
-/// A line of an order after which nothing follows.
+/// A line of an order after which nothing follows, or whose maintenance ends.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct Ending {
     pub smart_account: String,
@@ -53,6 +53,12 @@ pub struct Ending {
     pub days_left: i64,
     /// It ends by a cancellation.
     pub cancelled: bool,
+    /// Your ID of its subscription, or else the ID of the first order.
+    #[serde(default)]
+    pub subscription: String,
+    /// Only the maintenance ends on the last day. The licenses go on.
+    #[serde(default)]
+    pub maintenance: bool,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
@@ -99,13 +105,14 @@ impl Renewals {
         let now = snapshot.now;
         let (balances, smart, va) = (row.balances(), &book.account.smart_account, &book.account.name);
         let period = Millis(now.0.saturating_sub(LAPSED_KEPT))..=Day::of(now).end().plus(days * Millis::DAY);
-        for Unrenewed { id, order, line, end, .. } in book.unrenewed(period, now) {
-            if end <= now && line.cancelled_at().is_some() {
-                continue;
-            }
-            if end > now && book.renews_monthly(id) {
-                continue;
-            }
+        let mut maintenance = book.outlasting_maintenance(now);
+        maintenance.retain(|one| period.contains(&one.end));
+        let mut terms = book.unrenewed(period, now);
+        terms.retain(
+            |one| if one.end <= now { one.line.cancelled_at().is_none() } else { !book.renews_monthly(one.id) },
+        );
+        let all = terms.into_iter().map(|one| (one, false)).chain(maintenance.into_iter().map(|one| (one, true)));
+        for (Unrenewed { id, order, line, end }, maintenance) in all {
             let list = if end <= now { &mut self.lapsed } else { &mut self.ending };
             let (balance, last_day) = (balances.get(line.tag.as_str()).copied().unwrap_or_default(), Day::before(end));
             list.push(Ending {
@@ -120,7 +127,9 @@ impl Renewals {
                 in_use: balance.in_use,
                 last_day,
                 days_left: (last_day.start().0 / Millis::DAY).cast_signed() - (now.0 / Millis::DAY).cast_signed(),
-                cancelled: line.cancelled_at().is_some(),
+                cancelled: line.cancelled_at().is_some() && !maintenance,
+                subscription: book.orders()[book.first_order(id.order)].name(),
+                maintenance,
             });
         }
         self.over_use.extend(balances.values().filter(|balance| balance.missing() > 0).map(|balance| OverUsed {

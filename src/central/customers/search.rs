@@ -1,12 +1,12 @@
-//! Finds customers, orders and licenses by a part of their names, details or references.
+//! Finds customers, subscriptions and licenses by a part of their names, details or references.
 
 use crate::caller::Caller;
 use crate::refusal::Result;
-use crate::sales::{EntitlementRecord, Reference, load_catalog, numbered_order};
+use crate::sales::{EntitlementRecord, Reference, book_with, load_catalog, numbered_order};
 use crate::store::{SmartAccount, Snapshot, VirtualAccount};
 use documents::LicenseTerms;
 use input::name::look;
-use orders::{OrderRecord, OrderRow};
+use orders::{OrderRecord, SubscriptionRow};
 use std::collections::BTreeSet;
 
 /// The highest number of results of each kind.
@@ -14,7 +14,8 @@ pub const MAX_RESULTS: usize = 25;
 
 pub struct SearchResults {
     pub customers: Vec<SmartAccount>,
-    pub orders: Vec<OrderRow>,
+    /// Those with a matching order or request.
+    pub subscriptions: Vec<SubscriptionRow>,
     pub licenses: Vec<LicenseTerms>,
 }
 
@@ -39,14 +40,17 @@ pub fn search_all(snapshot: &Snapshot, caller: &Caller, text: &str) -> Result<Se
     let referred =
         references.iter().map(|name| snapshot.require(&Reference::key(name)).map(|used: Reference| used.order));
     let own = snapshot.own_account(caller)?;
-    let mut orders = Vec::<OrderRow>::new();
+    let mut subscriptions = Vec::<SubscriptionRow>::new();
     for number in OrderRecord::number_of(&text.to_lowercase()).map(Ok).into_iter().chain(referred) {
         let Some(order) = numbered_order(snapshot, number?)? else { continue };
-        let visible = own.as_ref().is_none_or(|own| own.id == order.smart_account_id);
-        if visible && orders.iter().all(|known| known.id != order.id()) {
-            orders.push(order.row(snapshot.now));
+        if own.as_ref().is_some_and(|own| own.id != order.smart_account_id) {
+            continue;
         }
-        if orders.len() == MAX_RESULTS {
+        let Some((book, index)) = book_with(snapshot, &order)? else { continue };
+        let orders = book.subscription_orders().into_iter().find(|orders| orders.contains(&index));
+        let row = orders.map(|orders| book.subscription_row(&orders, snapshot.now));
+        subscriptions.extend(row.filter(|row| subscriptions.iter().all(|known| known.id != row.id)));
+        if subscriptions.len() == MAX_RESULTS {
             break;
         }
     }
@@ -62,5 +66,5 @@ pub fn search_all(snapshot: &Snapshot, caller: &Caller, text: &str) -> Result<Se
     let mut seen = BTreeSet::new();
     licenses.retain(|license| (matches(&license.tag) || matches(&license.name)) && seen.insert(license.tag.clone()));
     licenses.truncate(MAX_RESULTS);
-    Ok(SearchResults { customers, orders, licenses })
+    Ok(SearchResults { customers, subscriptions, licenses })
 }

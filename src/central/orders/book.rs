@@ -3,7 +3,7 @@
 use crate::catalog::{Licenses, Rule};
 use crate::line::{Cut, Edit, Extension, OrderLine};
 use crate::order::{OrderEvent, OrderRecord};
-use crate::subscription::{ItemState, StateRank};
+use crate::subscription::{BillingPeriod, ItemState, StateRank};
 use license::Millis;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,7 +20,7 @@ pub struct Book {
 }
 
 /// The virtual account to which a book belongs.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Owner {
     pub smart_account_id: u64,
     pub smart_account: String,
@@ -107,6 +107,25 @@ impl Book {
         self.all_lines().filter(|(_, line)| line.item() == of.item())
     }
 
+    /// The lines of an order. Those of a first order are the items of its subscription.
+    pub(crate) fn items(&self, order: usize) -> Vec<LineId> {
+        (0..self.orders[order].lines.len()).map(|line| LineId { order, line }).collect()
+    }
+
+    /// The line with which the item of this line began.
+    pub(crate) fn item_of(&self, id: LineId) -> LineId {
+        self.series(self.line(id)).next().map_or(id, |(item, _)| item)
+    }
+
+    /// What the item that starts with this line remembers of its events.
+    pub(crate) fn known(&self, item: LineId) -> Option<&ItemState> {
+        self.orders[item.order].subscription.get(&item.line)
+    }
+
+    pub(crate) fn is_dropped(&self, item: LineId) -> bool {
+        self.known(item).is_some_and(|state| state.is_dropped)
+    }
+
     /// The last renewal of a line, or the line itself.
     pub(crate) fn newest(&self, id: LineId) -> LineId {
         let series = self.series(self.line(id)).filter(|(_, line)| !line.is_void());
@@ -119,10 +138,10 @@ impl Book {
 
     /// The line that ends where `new` starts, and has no renewal yet.
     #[must_use]
-    pub fn line_before(&self, new: &OrderLine) -> Option<&OrderLine> {
+    pub fn line_before(&self, new: &OrderLine) -> Option<(LineId, &OrderLine)> {
         let ending = self.lines(&new.tag).filter(|(_, old)| old.ends() == Some(new.start) && !old.is_void());
         let unrenewed = ending.filter(|(id, _)| self.newest(*id) == *id);
-        unrenewed.map(|(_, old)| old).min_by_key(|old| old.billing != new.billing)
+        unrenewed.min_by_key(|(_, old)| old.billing != new.billing)
     }
 
     /// The index of the order with which the subscription of this order began.
@@ -132,15 +151,34 @@ impl Book {
         first.map_or(order, |(id, _)| id.order)
     }
 
+    /// For each subscription, the indexes of its orders. Both are oldest first.
+    #[must_use]
+    pub fn subscription_orders(&self) -> Vec<Vec<usize>> {
+        let mut subscriptions = Vec::<Vec<_>>::new();
+        let mut by_item = BTreeMap::<_, usize>::new();
+        for (index, order) in self.orders.iter().enumerate() {
+            let known = order.lines.first().and_then(|line| by_item.get(&line.item()).copied());
+            match known {
+                Some(subscription) => subscriptions[subscription].push(index),
+                None => {
+                    by_item.extend(order.lines.iter().map(|line| (line.item(), subscriptions.len())));
+                    subscriptions.push(vec![index]);
+                }
+            }
+        }
+        subscriptions
+    }
+
     /// What has happened to the orders since `before`: a sentence for each.
     #[must_use]
     pub fn news(&self, before: &Self) -> Vec<String> {
-        let sentences = self.orders.iter().enumerate().filter_map(|(index, order)| {
-            let new = &order.history[before.history_length(index)..];
-            let new: Vec<_> = new.iter().map(|event| event.what.as_str()).collect();
-            (!new.is_empty()).then(|| format!("Order {}: {}.", order.id(), new.join("; ")))
-        });
-        sentences.collect()
+        (0..self.orders.len()).filter_map(|order| self.news_of(order, before)).collect()
+    }
+
+    pub(crate) fn news_of(&self, index: usize, before: &Self) -> Option<String> {
+        let order = &self.orders[index];
+        let new: Vec<_> = order.history[before.history_length(index)..].iter().map(|event| &*event.what).collect();
+        (!new.is_empty()).then(|| format!("Order {}: {}.", order.id(), new.join("; ")))
     }
 
     fn history_length(&self, order: usize) -> usize {
@@ -176,6 +214,7 @@ impl Book {
             subscription: BTreeMap::new(),
             is_conversion: false,
             newest_state: None,
+            billing_period: None,
         });
         self.orders.len() - 1
     }
@@ -184,6 +223,12 @@ impl Book {
     pub(crate) fn add_line(&mut self, order: usize, line: OrderLine, context: &Context) -> LineId {
         self.orders[order].history.push(context.event(format!("adds {}", line.in_words(context.now))));
         self.push_line(order, line)
+    }
+
+    /// Adds a line to an order that the present request has made.
+    pub(crate) fn add_to_sale(&mut self, order: usize, line: OrderLine, now: Millis) {
+        self.orders[order].history[0].what += &format!(", {}", line.in_words(now));
+        self.push_line(order, line);
     }
 
     fn push_line(&mut self, order: usize, mut line: OrderLine) -> LineId {
@@ -199,15 +244,10 @@ impl Book {
 
     /// Edits a line. If that has an effect, it goes into the history of the order.
     pub(crate) fn edit(&mut self, id: LineId, edit: Edit, context: &Context) {
-        self.edit_with_remark(id, edit, "", context);
-    }
-
-    /// The same, with a remark after the entry in the history.
-    pub(crate) fn edit_with_remark(&mut self, id: LineId, edit: Edit, remark: &str, context: &Context) {
         let before = self.line(id).clone();
         let what = self.edit_silently(id, edit, context.now);
         if *self.line(id) != before {
-            let event = context.event(format!("line {} ({}): {what}{remark}", id.number(), before.tag));
+            let event = context.event(format!("line {} ({}): {what}", id.number(), before.tag));
             self.orders[id.order].history.push(event);
         }
     }
@@ -215,7 +255,7 @@ impl Book {
     /// For an edit that only follows from another one, which the history has. Returns it in words.
     pub(crate) fn edit_silently(&mut self, id: LineId, edit: Edit, now: Millis) -> String {
         let what = self.orders[id.order].lines[id.line].apply(edit, now);
-        if matches!(edit, Edit::Extend(Extension::Reinstate | Extension::Reopen)) {
+        if matches!(edit, Edit::Extend(Extension::Reinstate)) {
             self.yield_to_later_terms(id, now);
         }
         debug_assert_eq!(self.check_item(id), Ok(()), "after {edit:?} of {id:?}");
@@ -236,13 +276,22 @@ impl Book {
 
 // Bookkeeping, which changes no line.
 impl Book {
-    /// What the item that starts with this line remembers of its events.
     pub(crate) fn item_state(&mut self, item: LineId) -> &mut ItemState {
         self.orders[item.order].subscription.entry(item.line).or_default()
     }
 
     pub(crate) fn set_newest_state(&mut self, first: usize, rank: StateRank) {
         self.orders[first].newest_state = Some(rank);
+    }
+
+    /// Returns whether the period is new.
+    pub(crate) fn set_billing_period(&mut self, first: usize, period: BillingPeriod, context: &Context) -> bool {
+        let order = &mut self.orders[first];
+        let is_new = order.billing_period.replace(period) != Some(period);
+        if is_new {
+            order.history.push(context.event(format!("billed {}", period.name())));
+        }
+        is_new
     }
 
     pub(crate) fn mark_as_conversion(&mut self, order: usize) {
@@ -252,7 +301,7 @@ impl Book {
     /// Removes the history of edits that have undone each other.
     pub(crate) fn forget_undone_edits(&mut self, before: &[OrderRecord]) {
         for (order, old) in self.orders.iter_mut().zip(before) {
-            if order.lines == old.lines {
+            if order.lines == old.lines && order.billing_period == old.billing_period {
                 order.history.truncate(old.history.len());
             }
         }

@@ -40,7 +40,7 @@
 //!
 //! The [`End`] of the renewal is `Withdrawn`, not `Cancelled`, because nobody has chosen to leave. The customer is only
 //! late, so products keep 15 seats for the grace period of the first year. After a refund, the renewal would be
-//! `Cancelled` and final, and products would stop at once.
+//! `Cancelled`, and products would stop at once.
 //!
 //! Each step compared the state with the lines, and not with the previous state. A repeated state therefore finds no
 //! difference, and the next state makes up for a lost one.
@@ -51,8 +51,8 @@
 //! - `book` owns the orders. It lends no line mutably, so the rest of the crate can only add a line or apply an edit.
 //!   [`Book::check`] states the invariants, and a debug build asserts them after each edit.
 //! - `holdings` computes terms, policies and grace periods from the lines.
-//! - `sell` and `subscription` have the four ways to sell: whole states, subscription events, single orders, and
-//!   `entitle`. They decide which edits a request needs.
+//! - `subscription` turns each request into the state that it wants for an item, and `subscription/decide.rs` chooses
+//!   the edits that lead there. `sell` has the requests, and starts subscriptions.
 //! - `show` makes the responses.
 //!
 //! This crate does no I/O and reads no clock. A refused request can leave its book half changed, so the caller works on
@@ -82,6 +82,8 @@ mod subscription;
 
 mod show;
 
+mod former;
+
 pub use book::{Book, Context, LineId, Owner};
 pub use catalog::{
     Attributes, Catalog, Description, Grace, Licenses, PolicyChange, Rule, attribute, attribute_warnings, bare,
@@ -95,12 +97,13 @@ pub use line::{End, Expiry, OrderLine, TermKind};
 pub use order::{OrderEvent, OrderRecord};
 pub use sell::{
     AddOrder, Booked, Booking, BookingOptions, CancelOrder, ChangeOrder, FindOrders, NewLine, OrderAction, RenewOrder,
-    RenewalRules, SetLicense, SetPolicy, check_purchase, check_term, tag_and_quantity,
+    RenewalRules, SetLicense, SetPolicy, Shown, check_perpetual, check_purchase, check_term, tag_and_quantity,
 };
 pub use show::{
-    Effect, Holding, LineRow, LineStatus, OrderReply, OrderRow, QuantityFrom, Quote, Subscription, SubscriptionRow,
+    Changes, Effect, Happening, Holding, LineRow, LineStatus, OrderReply, OrderRow, QuantityFrom, Quote, Subscription,
+    SubscriptionRow,
 };
 pub use subscription::{
-    CancelSubscription, ChangeSubscription, RenewSubscription, SubscriptionAction, SubscriptionEvent, SubscriptionItem,
-    SubscriptionState, SubscriptionStatus,
+    BillingPeriod, CancelSubscription, ChangeSubscription, PaidUntil, RenewSubscription, SubscriptionAction,
+    SubscriptionEvent, SubscriptionItem, SubscriptionState, SubscriptionStatus,
 };

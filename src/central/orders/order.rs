@@ -1,7 +1,7 @@
 //! An order as it is stored.
 
-use crate::line::OrderLine;
-use crate::subscription::{ItemState, StateRank};
+use crate::line::{OrderLine, TermKind};
+use crate::subscription::{BillingPeriod, ItemState, StateRank};
 use license::Millis;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -32,6 +32,9 @@ pub struct OrderRecord {
     /// Only in the first order of a subscription: the newest whole state that it was given.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub newest_state: Option<StateRank>,
+    /// Only in the first order of a subscription. `None`: it was never stated.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub billing_period: Option<BillingPeriod>,
 }
 
 /// Who did what with an order.
@@ -57,10 +60,9 @@ impl OrderRecord {
         id.strip_prefix(ID_PREFIX)?.parse().ok()
     }
 
-    /// Whether it is the first order of a subscription: it has had a whole state, or an event of a subscription.
-    #[must_use]
-    pub fn is_subscription(&self) -> bool {
-        self.newest_state.is_some() || !self.subscription.is_empty()
+    /// For a first order: the kind of the next paid term of its subscription.
+    pub(crate) const fn term_kind(&self) -> TermKind {
+        TermKind::of(self.billing_period)
     }
 
     /// Its reference, or else its ID.

@@ -7,15 +7,13 @@ use super::{
 };
 use crate::customers::{AccountRow, Customer, customer_history, show_customer};
 use crate::hosting::hosting_cluster;
-use crate::refusal::CentralError;
-use crate::sales::{book_of, subscriptions_of};
-use crate::store::{Snapshot, VirtualAccount};
-use ::orders::{LineStatus, OrderRecord, SubscriptionRow};
+use crate::sales::list_subscriptions;
+use ::orders::{LineStatus, SubscriptionRow};
 use axum::Extension;
 use axum::extract::{Path, State};
 use axum::http::Uri;
 use axum::response::Response;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use web::cell::{Cell, coverage, link};
 use web::cells;
@@ -98,26 +96,6 @@ fn licenses(of: &Customer, viewer: &Viewer) -> List {
     List { title: "Licenses", empty: "No licenses have been ordered yet.", columns, rows: rows.collect() }
 }
 
-/// The subscriptions of a customer, and the IDs of their orders.
-#[derive(Default)]
-struct Subscriptions {
-    rows: Vec<SubscriptionRow>,
-    orders: BTreeSet<String>,
-}
-
-fn read_subscriptions(snapshot: &Snapshot, customer: &str) -> Result<Subscriptions, CentralError> {
-    let mut all = Subscriptions::default();
-    for account in snapshot.scan::<VirtualAccount>(&["virtual-account", customer])? {
-        let book = book_of(snapshot, account)?;
-        all.rows.extend(subscriptions_of(snapshot, &book)?);
-        let firsts = book.orders().iter().filter(|order| order.is_subscription());
-        all.orders.extend(firsts.flat_map(|first| book.orders_of(first)).map(OrderRecord::id));
-    }
-    // Those that go on come first.
-    all.rows.sort_by_key(|row| row.status == LineStatus::Cancelled);
-    Ok(all)
-}
-
 fn subscriptions(of: &Customer, all: &[SubscriptionRow], viewer: &Viewer) -> List {
     let rows = all.iter().map(|row| {
         let head = cells![subscription_list::name(row, viewer), &row.virtual_account];
@@ -127,27 +105,13 @@ fn subscriptions(of: &Customer, all: &[SubscriptionRow], viewer: &Viewer) -> Lis
     List { title: "Subscriptions", empty: "No subscriptions yet.", columns, rows: rows.collect() }
 }
 
-/// The orders of a subscription are its history, so only the others have buttons.
-fn order_lines(of: &Customer, in_subscriptions: &BTreeSet<String>, viewer: &Viewer) -> List {
-    let lines = of.orders.iter().flat_map(|order| order.lines.iter().map(move |line| (order, line)));
-    let rows = lines.map(|(order, line)| {
-        let head =
-            cells![link(&order.id, orders::page_of(&order.id)).below(order.reference.as_ref()), &order.virtual_account];
-        let is_editable = viewer.is_operator() && !in_subscriptions.contains(&order.id);
-        let verbs = is_editable.then(|| orders::steps(order, Some(line))).into_iter().flatten();
-        Row::new([head, orders::line_cells(line)].concat(), verbs.map(|(text, to)| Verb::link(text, to)))
-    });
-    let columns = [&[column("Order"), place_column(of)], orders::LINE].concat();
-    List { title: "Orders", empty: "No orders yet.", columns, rows: rows.collect() }
-}
-
 /// `hosting` is the ID of the hosting cluster.
 fn sites(of: &Customer, viewer: &Viewer, hosting: Option<&String>) -> List {
     let bound: BTreeMap<_, _> = of.servers.iter().map(|server| (&server.virtual_account, server)).collect();
     let rows = of.accounts.iter().map(|account| {
         let va = name_of(account);
         let verb =
-            |text, path| viewer.is_operator().then(|| Verb::link(text, href(path, [("smart", &*of.name), ("va", va)])));
+            |text, path| viewer.may_sell().then(|| Verb::link(text, href(path, [("smart", &*of.name), ("va", va)])));
         let verbs = [
             verb("Invite", "/accounts/new"),
             verb("Offline terms", "/customer/offline"),
@@ -184,10 +148,11 @@ async fn lists(app: &App, viewer: &Viewer, of: &Customer) -> Result<Vec<List>, R
     let cluster = app.read(viewer, |snapshot, _| hosting_cluster(snapshot)).await?;
     let hosting = cluster.and_then(|cluster| cluster.server);
     let name = of.name.clone();
-    let own = app.read(viewer, move |snapshot, _| read_subscriptions(snapshot, &name)).await?;
-    let mut lists =
-        vec![subscriptions(of, &own.rows, viewer), licenses(of, viewer), sites(of, viewer, hosting.as_ref())];
-    if viewer.is_operator() {
+    let mut own = app.read(viewer, move |snapshot, caller| list_subscriptions(snapshot, caller, Some(&name))).await?;
+    // Those that go on come first.
+    own.sort_by_key(|row| (row.status == LineStatus::Cancelled, row.status == LineStatus::Ended));
+    let mut lists = vec![subscriptions(of, &own, viewer), licenses(of, viewer), sites(of, viewer, hosting.as_ref())];
+    if viewer.may_sell() {
         let rows = of.registrations.iter().cloned().map(registrations::row).collect();
         lists.push(List {
             title: "Invitations",
@@ -199,7 +164,6 @@ async fn lists(app: &App, viewer: &Viewer, of: &Customer) -> Result<Vec<List>, R
         let columns = vec![column("User"), column("Created")];
         lists.push(List { title: "Users", empty: "This customer has no users yet.", columns, rows });
     }
-    lists.push(order_lines(of, &own.orders, viewer));
     let name = of.name.clone();
     let all = app.read(viewer, move |snapshot, caller| customer_history(snapshot, caller, &name, snapshot.now)).await?;
     let rows = all.into_iter().map(|one| {
@@ -242,7 +206,7 @@ pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<View
         Verb::link(text, href(path, [("smart", &*found.name)]) + form)
     });
     let mut shell = viewer.shell("/customers", &found.name).lead(summary(&found));
-    if viewer.is_operator() {
+    if viewer.may_sell() {
         shell = hosting::warn_of(&app, &viewer, shell, &found.name).await?;
         shell = shell.part(next_step(&found));
     }
@@ -264,7 +228,7 @@ pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<View
     shell = shell
         .part(Some(Advanced { title: "Address and fingerprint of central", part: values }))
         .part(Some(connect::root_link()));
-    Ok(shell.verbs(verbs.into_iter().filter(|_| viewer.is_operator())).page())
+    Ok(shell.verbs(verbs.into_iter().filter(|_| viewer.may_sell())).page())
 }
 
 pub async fn list(

@@ -11,8 +11,7 @@ use axum::http::Uri;
 use std::sync::Arc;
 use web::cell::Cell;
 use web::cells;
-use web::list::href;
-use web::table::{Column, Row, Verb, column, numbers};
+use web::table::{Column, Row, column, numbers};
 
 const COLUMNS: &[Column] = &[
     column("Customer"),
@@ -25,8 +24,7 @@ const COLUMNS: &[Column] = &[
     column("Contact").optional(),
 ];
 
-/// `order_of` is the tag for a single order, if the list is its first step.
-fn row((details, accounts): (CustomerDetails, Vec<AccountRow>), order_of: Option<&str>, viewer: &Viewer) -> Row {
+fn row((details, accounts): (CustomerDetails, Vec<AccountRow>), viewer: &Viewer) -> Row {
     let name = accounts[0].smart_account.as_str();
     let purchased =
         accounts.iter().flat_map(|account| account.purchased.values().copied()).fold(0, u64::saturating_add);
@@ -37,30 +35,18 @@ fn row((details, accounts): (CustomerDetails, Vec<AccountRow>), order_of: Option
     let missing = accounts::missing(&accounts);
     let missing = if missing > 0 { Cell::from(missing).class("short") } else { missing.into() };
     let servers = accounts.iter().filter(|account| account.server.is_some()).count();
-    let verb = match order_of {
-        Some(tag) => Verb::link("Order", href("/orders/new", [("smart", name), ("tag", tag)])),
-        None => sell::more([name, "", ""], None),
-    };
+    let verb = sell::more([name, "", ""], None);
     let totals = cells![customer(name, name), purchased, in_use, missing, next.map(|(at, _)| at.day()), servers];
     Row::new([totals, cells![details.external_id.as_ref(), details.contact.as_ref()]].concat(), [verb])
 }
 
-/// The same list is the first step of a new order. There, `show` carries the chosen tag through searches and pages.
 pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
     let asked = sorted_by(&uri, "Customer");
-    let order_of = (uri.path() != "/customers").then(|| asked.filter("show"));
-    let row = |own| row(own, order_of, &viewer);
+    let row = |own| row(own, &viewer);
     let search = asked.search.clone();
     let list =
         move |snapshot: &Snapshot, caller: &Caller, window| accounts_by_customer(snapshot, caller, &search, window);
     let table = app.table(&viewer, &asked, (COLUMNS, "Customer"), list, row).await?;
     let table = table.search("Name, external ID or contact").empty("No customers yet.").counting_all();
-    let shell = match uri.path() {
-        "/customers" => accounts::frame(&viewer, "/customers", "Customers"),
-        _ => viewer
-            .shell("/orders", "New order")
-            .lead("Choose the customer for this order.")
-            .verbs([Verb::link("New customer", "/accounts/new")]),
-    };
-    Ok(shell.table(table).page())
+    Ok(accounts::frame(&viewer, "/customers", "Customers").table(table).page())
 }

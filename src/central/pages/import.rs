@@ -70,7 +70,6 @@ fn start(viewer: &Viewer, error: Option<String>) -> Answer {
     ];
     let error = error.map_or_else(Entered::default, |why| entered(Form::default(), Problem::invalid(why)));
     Ok(viewer
-        .operator()?
         .shell(HREF, "Import")
         .lead("Import customers, orders and legacy licenses from a spreadsheet. Existing records are skipped.")
         .entered(error)
@@ -99,7 +98,6 @@ async fn upload(
     Extension(uploads): Extension<Uploads>,
     parts: Multipart,
 ) -> Answer {
-    viewer.operator()?;
     let (name, file) = match chosen(parts).await {
         Ok(chosen) => chosen,
         Err(error) if error.status() == StatusCode::PAYLOAD_TOO_LARGE => {

@@ -21,7 +21,6 @@ mod new_customer;
 mod new_license;
 mod old_licenses;
 mod order_confirmation;
-mod order_forms;
 mod orders;
 mod people;
 mod permissions;
@@ -34,9 +33,9 @@ mod servers;
 mod sessions;
 mod settings;
 mod sign_in;
+mod subscription_form;
 mod subscription_list;
 mod subscription_state;
-mod subscriptions;
 mod two_factor;
 mod values;
 mod webhooks;
@@ -110,14 +109,8 @@ impl Viewer {
         permissions::may_use(&self.caller(), href, false)
     }
 
-    /// Whether the viewer may sell, which a seller may too.
-    fn is_operator(&self) -> bool {
+    fn may_sell(&self) -> bool {
         self.may(Access::Sellers)
-    }
-
-    /// Refuses a viewer who may not sell.
-    fn operator(&self) -> Result<&Self, Response> {
-        self.is_operator().then_some(self).ok_or_else(|| self.denied())
     }
 
     fn denied(&self) -> Response {
@@ -274,9 +267,6 @@ pub fn router(shared: Shared, clock: Clock, tasks: &mut JoinSet<()>) -> Router {
     // An upload uses an attempt of its source, as a document over the network does.
     let upload = post(files::answer).layer::<_, !>(from_fn_with_state(shared, limit));
     let upload = upload.layer(DefaultBodyLimit::max(MAX_UPLOAD));
-    let subscription_forms = subscriptions::Action::ALL.into_iter().fold(Router::new(), |router, action| {
-        router.route(action.path(), get(order_forms::show).merge(post(order_forms::send)))
-    });
     let signed_in = Router::new()
         .route("/", get(accounts::overview))
         .route("/accounts", get(accounts::show))
@@ -299,14 +289,7 @@ pub fn router(shared: Shared, clock: Clock, tasks: &mut JoinSet<()>) -> Router {
         .route("/renewals/silent", get(renewals::show))
         .route(subscription_list::PATH, get(subscription_list::show))
         .route(sell::MORE, get(sell::lead_to_more))
-        .route(sell::RENEW, get(sell::lead_to_renewal))
-        .route("/orders/for", get(customers::show))
-        .route("/orders/new", get(order_forms::show).merge(post(order_forms::send)))
-        .route("/orders/renew", get(order_forms::show).merge(post(order_forms::send)))
-        .route("/orders/change", get(order_forms::show).merge(post(order_forms::send)))
-        .route("/orders/cancel", get(order_forms::show).merge(post(order_forms::send)))
-        .route(subscription_state::PATH, get(order_forms::show).merge(post(order_forms::send)))
-        .merge(subscription_forms)
+        .route(subscription_state::PATH, get(subscription_form::show).merge(post(subscription_form::send)))
         .route("/orders/show", get(orders::one))
         .route("/orders/changes", get(lists::changes))
         .route("/servers", get(servers::show).merge(post(servers::act)))

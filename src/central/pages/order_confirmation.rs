@@ -1,4 +1,4 @@
-//! The page on which the user confirms the result of an order form.
+//! The page on which the user confirms the result of the form of a subscription.
 
 use super::customer;
 use axum::response::Response;
@@ -17,7 +17,7 @@ fn row(effect: &Effect, previous: Option<&Effect>) -> Option<Vec<Cell>> {
         if rules.is_empty() { "Default: overage has no limit".to_owned() } else { web::words::rules(&rules.join("; ")) }
     };
     let is_known = previous.is_some_and(|above| above.tag == effect.tag && above.rules_after == effect.rules_after);
-    let has_changed = effect.rules_before != effect.rules_after;
+    let has_changed = effect.before > 0 && effect.rules_before != effect.rules_after;
     let rules = (!is_known).then(|| {
         Cell::from(words(&effect.rules_after))
             .below(has_changed.then(|| format!("Before: {}", words(&effect.rules_before))))
@@ -50,8 +50,7 @@ pub fn page(mut shell: Shell, (preview, is_new_customer): (&OrderReply, bool), f
         let columns = [column("License"), column("From"), numbers("Before"), numbers("After"), sentences("Rules")];
         shell = shell.table(Table::small(&columns, rows).empty("No quantity changes."));
     }
-    let stops = preview.holdings.iter().filter_map(|has| has.stop_in_words(now));
-    let form = stops.fold(form, |form, stop| form.says(&stop));
+    let form = preview.stops_in_words(now).into_iter().fold(form, |form, stop| form.says(&stop));
     let says = "Nothing has been changed yet. After you confirm, the customer's server receives the change at its next \
                 synchronization.";
     shell.form(form.says(says)).page()

@@ -1,28 +1,26 @@
-//! The order book, and the page of one order.
+//! The order book, and the page of a subscription with its history.
 
 use super::accounts::customer;
-use super::advanced::Advanced;
-use super::{Answer, App, Viewer, connect, subscription_list, subscription_state, subscriptions};
+use super::{Answer, App, Viewer, connect, subscription_list, subscription_state};
 use crate::caller::Caller;
 use crate::refusal::CentralError;
-use crate::sales::{find_order, list_order_lines, order_book, show_order};
+use crate::sales::{list_order_lines, order_book, show_subscription};
 use crate::servers::invitation_of_sale;
 use crate::store::{CustomerDetails, Page, Snapshot};
 use axum::Extension;
 use axum::extract::State;
 use axum::http::Uri;
-use axum::response::Response;
-use orders::{FindOrders, LineRow, LineStatus, OrderRecord, OrderReply, OrderRow};
+use orders::{FindOrders, LineRow, LineStatus, OrderRecord, OrderRow, Subscription};
 use std::sync::Arc;
 use web::cell::{Cell, link};
 use web::cells;
 use web::form::query;
 use web::list::{Asked, href};
-use web::shell::{Facts, Shell};
+use web::shell::Shell;
 use web::table::{Column, Row, Table, Verb, column, numbers, sentences};
 use web::view::{Badge, Time, Tone};
 
-pub const LINE: &[Column] = &[
+const LINE: &[Column] = &[
     column("License"),
     numbers("Quantity"),
     column("First Day"),
@@ -48,11 +46,7 @@ pub fn frame(viewer: &Viewer, here: &str) -> Shell {
     let mut shell = viewer.shell("/orders", "Orders");
     shell.tabs =
         [("/orders", "Order Book"), ("/orders/changes", "Changes")].map(|(to, text)| super::tab(to, text, here)).into();
-    let lead = Cell::from("The history of all sales. Each change of a subscription is recorded as orders.");
-    if !viewer.is_operator() {
-        return shell.lead(lead);
-    }
-    let lead = lead.and("For a term that starts in the future,").and(link("book a single order", "/orders/new"));
+    let lead = "The history of all sales. Each change of a subscription is recorded as orders.";
     shell.lead(lead).verbs([Verb::link("New subscription", subscription_state::PATH)])
 }
 
@@ -77,7 +71,7 @@ pub fn badge(status: LineStatus, is_trial: bool) -> Badge {
     Badge(tone, status_name(status))
 }
 
-pub fn line_cells(line: &LineRow) -> Vec<Cell> {
+fn line_cells(line: &LineRow) -> Vec<Cell> {
     let status = badge(LineStatus::of_row(line), line.trial);
     let quantity = Cell::from(line.quantity).below(line.plans_in_words());
     let last_day = line.last_day.map_or_else(|| "perpetual".into(), String::from);
@@ -111,13 +105,6 @@ fn row((details, order): (CustomerDetails, OrderRow)) -> Row {
     .into()
 }
 
-pub fn table_of(orders: Vec<OrderRow>) -> Table {
-    Table::small(
-        &columns(),
-        orders.into_iter().flat_map(OrderRow::split).map(|order| row((CustomerDetails::default(), order))),
-    )
-}
-
 pub async fn all(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
     let asked = Asked::read(&uri);
     let status = asked.filter("show").to_owned();
@@ -137,75 +124,58 @@ pub async fn all(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewe
     Ok(frame(&viewer, "/orders").table(table.empty("No orders yet.").counting_all()).page())
 }
 
-/// The order that the URL names.
-pub async fn named(app: &App, viewer: &Viewer, uri: &Uri) -> Result<OrderReply, Response> {
-    let name = query(uri, "order");
-    Ok(*app.read(viewer, move |snapshot, caller| show_order(snapshot, caller, &name, snapshot.now)).await?)
+fn facts(of: &Subscription) -> Vec<(&'static str, Cell)> {
+    let stops = of.holdings.iter().filter_map(|has| Some(format!("{} on {}", has.tag, has.products_stop?)));
+    let stops: Vec<_> = stops.collect();
+    let facts = [
+        ("Status", Some(of.to_string())),
+        ("Billing period", of.billing_period.map(|period| period.name().to_owned())),
+        ("Maintenance until", of.maintenance_until.map(String::from)),
+        ("Products stop", (!stops.is_empty()).then(|| stops.join(" · "))),
+    ];
+    facts.into_iter().filter_map(|(name, text)| Some((name, Cell::from(text?)))).collect()
 }
 
-/// What an operator can do with one line, or with all: texts with their pages.
-pub fn steps(order: &OrderRow, line: Option<&LineRow>) -> impl Iterator<Item = (&'static str, String)> {
-    let lines = line.map_or(&order.lines[..], std::slice::from_ref);
-    let number = line.map(|line| line.line.to_string()).unwrap_or_default();
-    let open = lines.iter().any(LineRow::is_open);
-    let renewable = lines.iter().any(|line| line.last_day.is_some() && line.cancelled_from.is_none());
-    let all = [(renewable, "Renew", "renew"), (open, "Change", "change"), (open, "Cancel licenses", "cancel")];
-    let to = move |verb| href(&format!("/orders/{verb}"), [("order", order.id.as_str()), ("line", &number)]);
-    all.into_iter().filter(|(offered, ..)| *offered).map(move |(_, text, verb)| (text, to(verb)))
-}
-
+/// Each order of a subscription leads to this page.
 pub async fn one(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
-    let OrderReply { order, holdings, renewals, .. } = named(&app, &viewer, &uri).await?;
-    let offered = viewer.is_operator() && !holdings.is_empty();
-    let subscription = subscriptions::named(&app, &viewer, &uri).await?;
-    let first = subscription.id.clone();
-    let first = app.read(&viewer, move |snapshot, _| find_order(snapshot, &first)).await?;
-    let invited = match order.virtual_account_id {
-        Some(account) if offered => {
-            let id = order.id.clone();
+    let name = query(&uri, "order");
+    let of = app.read(&viewer, move |snapshot, caller| show_subscription(snapshot, caller, &name));
+    let of = Subscription::from(*of.await?);
+    let first = &of.orders[0];
+    let may_edit = viewer.may_sell() && !of.holdings.is_empty();
+    let invited = match first.virtual_account_id {
+        Some(account) if may_edit => {
+            let id = first.id.clone();
             app.read(&viewer, move |snapshot, _| invitation_of_sale(snapshot, account, &id)).await?
         }
         _ => None,
     };
-    let lines = order.lines.iter().map(|line| [cells![line.line.to_string()], line_cells(line)].concat());
-    let has = holdings.iter().map(|has| {
+    let terms = of.orders.iter().rev().flat_map(|order| {
+        let head =
+            |line: &LineRow| cells![Cell::from(&order.id).below(order.reference.as_ref()), line.line.to_string()];
+        order.lines.iter().map(move |line| [head(line), line_cells(line)].concat())
+    });
+    let has = of.holdings.iter().map(|has| {
         let next = has.next_change.map(|next| next.to_string());
         cells![Cell::from(&has.name).below(&has.tag), has.today, next, web::words::rules(&has.rules.join("; "))]
     });
     let has = Table::small(&[column("License"), numbers("Today"), column("Next Change"), sentences("Policy")], has);
-    let history = order.history.iter().rev();
-    let history = history
-        .map(|event| cells![Time(event.at), &event.actor, event.reference.as_ref(), web::words::rules(&event.what)]);
-    let lines = Table::small(&[&[column("Line")], LINE].concat(), lines);
-    let invitation = invited.as_ref().map(connect::invitation);
-    let mut shell = if first.is_subscription() && order.id == subscription.id {
-        let shell = viewer.shell(subscription_list::PATH, &format!("Subscription {}", first.name()));
-        let shell = shell.lead(customer_of(&order)).part(invitation).facts(subscriptions::facts(&subscription));
-        shell.heading(&format!("First order, {}", order.id)).table(lines)
-    } else {
-        let reference = order.reference.as_ref().map(|reference| format!("· Reference {reference}"));
-        let shell = viewer.shell("/orders", &format!("Order {}", order.id)).lead(customer_of(&order).and(reference));
-        shell.part(invitation).table(lines).heading("Subscription").facts(subscriptions::facts(&subscription))
-    };
-    // The form of the whole state covers all single steps, and a later state would undo them.
-    if offered && first.newest_state.is_some() {
-        shell = shell.verbs([subscriptions::edit(&subscription)]);
-    } else if offered {
-        let of_order = steps(&order, None).map(|(text, to)| link(text, to));
-        let of_order = (!first.is_subscription()).then(|| ("This order only", Cell::joined(of_order, " · ")));
-        let with_renewals = ("With all renewals", subscriptions::single_steps(&subscription));
-        let steps = Facts(of_order.into_iter().chain([with_renewals]).collect());
-        shell = shell
-            .verbs(subscriptions::verbs(&subscription))
-            .part(Some(Advanced { title: "Single steps", part: steps }));
-    }
-    if !renewals.is_empty() {
-        shell = shell.heading("Renewals").table(table_of(renewals));
-    }
-    Ok(shell
-        .heading("Customer totals across all orders")
+    let history = of.history().into_iter().rev().map(|(order, event)| {
+        cells![Time(event.at), &event.actor, order, event.reference.as_ref(), web::words::rules(&event.what)]
+    });
+    let history_columns = [column("Time"), column("By"), column("Order"), column("Reference"), sentences("What")];
+    let edit = Verb::link("Edit subscription", href(subscription_state::PATH, [("order", of.id.as_str())]));
+    Ok(viewer
+        .shell(subscription_list::PATH, &format!("Subscription {}", of.name()))
+        .lead(customer_of(first))
+        .verbs(may_edit.then_some(edit))
+        .part(invited.as_ref().map(connect::invitation))
+        .facts(facts(&of))
+        .heading("Terms")
+        .table(Table::small(&[&[column("Order"), column("Line")], LINE].concat(), terms))
+        .heading("Customer totals across all subscriptions")
         .table(has.empty("The account was deleted."))
         .heading("History")
-        .table(Table::small(&[column("Time"), column("By"), column("Reference"), sentences("What")], history))
+        .table(Table::small(&history_columns, history))
         .page())
 }

@@ -19,8 +19,7 @@ fn access_to(path: &str, posts: bool) -> Access {
         ["import", ..] | ["registrations"] => Access::Sellers,
         ["accounts", "new"]
         | ["customer", "rename" | "details" | "move" | "host"]
-        | ["orders", "for" | "new" | "renew" | "change" | "cancel"]
-        | ["subscriptions", _]
+        | ["subscriptions", "set"]
         | ["sell" | "policy", ..] => Access::Billing,
         _ if posts => Access::Operators,
         ["catalog"] => Access::Billing,

@@ -5,11 +5,13 @@ use super::servers::Action;
 use super::{Answer, App, Viewer, orders, sell, servers};
 use crate::customers::{Ending, OverUsed, RENEWAL_DAYS};
 use crate::servers::{ServerRow, Unmet};
-use crate::store::ServerStatus;
+use crate::store::{Page, ServerStatus};
+use crate::worklists::Worklists;
 use axum::Extension;
 use axum::extract::State;
 use axum::http::Uri;
 use license::Millis;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use web::cell::{Cell, link};
 use web::cells;
@@ -29,9 +31,11 @@ pub const ENDING: &[Column] = &[
     numbers("Days Left").detail(),
     numbers("Quantity"),
     numbers("In Use"),
-    column("Order"),
+    column("Subscription"),
+    column("Order").optional(),
     column("Reference").optional(),
     column("Cancelled").optional(),
+    column("Maintenance").optional(),
 ];
 const OVER_USE: &[Column] =
     &[column("Customer"), PLACE, column("License"), TAG, numbers("Purchased"), numbers("In Use"), numbers("Missing")];
@@ -53,21 +57,24 @@ const SILENT: &[Column] =
 
 fn row(smart: &str, va: &str, cells: Vec<Cell>, verb: Verb, viewer: &Viewer) -> Row {
     let head = [customer(smart, smart).below(va), va.into()];
-    Row::new(head.into_iter().chain(cells).collect(), viewer.is_operator().then_some(verb))
+    Row::new(head.into_iter().chain(cells).collect(), viewer.may_sell().then_some(verb))
 }
 
 pub fn ending(line: &Ending, viewer: &Viewer) -> Row {
-    let verb = sell::renewal(&line.order, line.line);
+    let verb = sell::renewal(line);
+    let remark = line.cancelled.then_some("cancelled").or(line.maintenance.then_some("maintenance"));
     let cells = cells![
         Cell::from(&line.name).below(&line.tag),
         &line.tag,
-        Cell::from(line.last_day.to_string()).below(line.cancelled.then_some("cancelled")),
+        Cell::from(line.last_day.to_string()).below(remark),
         line.days_left,
         line.quantity,
         line.in_use,
-        link(&line.order, orders::page_of(&line.order)).below(line.reference.as_ref()),
+        link(&line.subscription, orders::page_of(&line.subscription)),
+        &line.order,
         line.reference.as_ref(),
-        line.cancelled.then_some("yes")
+        line.cancelled.then_some("yes"),
+        line.maintenance.then_some("yes")
     ];
     row(&line.smart_account, &line.virtual_account, cells, verb, viewer)
 }
@@ -107,6 +114,13 @@ fn silent(server: &ServerRow, viewer: &Viewer) -> Row {
     row(smart, va, cells![status, days, Time(server.heard()), Cell::from(&server.server).class("mono")], verb, viewer)
 }
 
+/// The months in which the listed subscriptions can expire, as `YYYY-MM`.
+fn months(now: Millis) -> impl Iterator<Item = (String, String)> {
+    let days = (0..=RENEWAL_DAYS).map(|days| now.plus(days * Millis::DAY).day());
+    let months: BTreeSet<_> = days.filter_map(|day| Some(day.rsplit_once('-')?.0.to_owned())).collect();
+    months.into_iter().map(|month| (month.clone(), month))
+}
+
 pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
     let asked = Asked::read(&uri);
     let (title, lead, table) = match uri.path() {
@@ -119,7 +133,7 @@ pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<View
         ),
         "/renewals/lapsed" => (
             "Lapsed subscriptions",
-            "Subscriptions that expired in the last year and were not renewed.".into(),
+            "Subscriptions and maintenance that expired in the last year and were not renewed.".into(),
             app.worklist(&viewer, &asked, ENDING, |lists, window| lists.lapsed.page(window), ending)
                 .await?
                 .empty("No subscription has lapsed."),
@@ -140,16 +154,26 @@ pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<View
                 .await?
                 .empty("No servers are overdue."),
         ),
-        _ => (
-            "Renewals",
-            format!(
-                "Subscriptions that expire in the next {RENEWAL_DAYS} days and have not been renewed. A monthly one is \
-                 listed only if it is cancelled or suspended."
-            ),
-            app.worklist(&viewer, &asked, ENDING, |lists, window| lists.ending.page(window), ending)
-                .await?
-                .empty("No subscriptions expire soon."),
-        ),
+        _ => {
+            let month = asked.filter("show").to_owned();
+            let list = move |lists: &Worklists, window| {
+                if month.is_empty() {
+                    return lists.ending.page(window);
+                }
+                let is_shown = |line: &&Ending| line.last_day.to_string().starts_with(&month);
+                Page::of(lists.ending.rows().filter(is_shown).cloned().collect(), window)
+            };
+            let table = app.worklist(&viewer, &asked, ENDING, list, ending).await?;
+            let lead = format!(
+                "Subscriptions and maintenance that expire in the next {RENEWAL_DAYS} days and have not been renewed. \
+                 A monthly subscription is listed only if it is cancelled or suspended."
+            );
+            (
+                "Renewals",
+                lead,
+                table.choice("show", "Any month", months(viewer.now)).empty("No subscriptions expire soon."),
+            )
+        }
     };
     let tabs = app.worklists(&viewer, |lists| {
         [

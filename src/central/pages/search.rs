@@ -1,7 +1,7 @@
 //! The results of the search field.
 
 use super::accounts::customer;
-use super::{Answer, App, Viewer, orders};
+use super::{Answer, App, Viewer, subscription_list};
 use crate::customers::{MAX_RESULTS, search_all};
 use axum::Extension;
 use axum::extract::State;
@@ -28,11 +28,11 @@ pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<View
             found.customers.len(),
             Table::small(&["Customer", "External ID", "Contact"].map(column), customers),
         ),
-        ("Orders", found.orders.len(), orders::table_of(found.orders)),
+        ("Subscriptions", found.subscriptions.len(), subscription_list::table_of(&found.subscriptions, &viewer)),
         ("Licenses", found.licenses.len(), Table::small(&["License", "Tag"].map(column), licenses)),
     ];
     shell = shell.lead(match sections.iter().map(|(_, count, _)| *count).max() {
-        Some(0) => format!("No customer, order or license matches \"{text}\"."),
+        Some(0) => format!("No customer, subscription or license matches \"{text}\"."),
         Some(MAX_RESULTS) => format!("The first {MAX_RESULTS} results of each kind for \"{text}\"."),
         _ => format!("Results for \"{text}\"."),
     });

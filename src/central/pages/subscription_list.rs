@@ -12,7 +12,7 @@ use std::sync::Arc;
 use web::cell::{Cell, link};
 use web::cells;
 use web::list::href;
-use web::table::{Column, Row, Verb, column, sentences};
+use web::table::{Column, Row, Table, Verb, column, sentences};
 use web::view::{Badge, Tone, number};
 
 pub const PATH: &str = "/subscriptions";
@@ -21,9 +21,9 @@ const TRIAL: &str = "trial";
 /// The columns after the subscription's ID and its owner.
 pub const STATE: &[Column] = &[sentences("Licenses"), column("Paid Until"), column("Status")];
 
-/// For an operator, the ID opens the form with the state. A customer can only read.
+/// For a user who may sell, the ID opens the form with the state.
 pub fn name(of: &SubscriptionRow, viewer: &Viewer) -> Cell {
-    link(of.name(), if viewer.is_operator() { form_of(of) } else { orders::page_of(&of.id) })
+    link(of.name(), if viewer.may_sell() { form_of(of) } else { orders::page_of(&of.id) })
 }
 
 fn form_of(of: &SubscriptionRow) -> String {
@@ -41,13 +41,14 @@ pub fn state_cells(of: &SubscriptionRow) -> Vec<Cell> {
         None if of.items.is_empty() => String::new(),
         None => "perpetual".to_owned(),
     };
+    let maintenance = of.maintenance_until.map(|day| format!("maintenance until {day}"));
     let will_end = of.cancelled && of.status == LineStatus::Active && !of.trial;
     let status = if will_end { Badge(Tone::Warn, "Ends") } else { orders::badge(of.status, of.trial) };
-    cells![Cell::from(items_in_words(&of.items)).below(later), paid_until, status]
+    cells![Cell::from(items_in_words(&of.items)).below(later), Cell::from(paid_until).below(maintenance), status]
 }
 
 pub fn verbs(of: &SubscriptionRow, viewer: &Viewer) -> Vec<Verb> {
-    if !viewer.is_operator() {
+    if !viewer.may_sell() {
         return Vec::new();
     }
     vec![Verb::link("Edit", form_of(of)), Verb::link("History", orders::page_of(&of.id))]
@@ -57,6 +58,15 @@ fn row(of: &SubscriptionRow, viewer: &Viewer) -> Row {
     let owner = customer(&of.smart_account, &of.smart_account).below(&of.virtual_account);
     let head = cells![name(of, viewer), owner, &of.virtual_account, of.customer.as_ref()];
     Row::new([head, state_cells(of)].concat(), verbs(of, viewer))
+}
+
+fn columns() -> Vec<Column> {
+    let owner = [column("Customer"), column("Virtual Account").optional(), column("External ID").detail()];
+    [&[sentences("Subscription")][..], &owner, STATE].concat()
+}
+
+pub fn table_of(all: &[SubscriptionRow], viewer: &Viewer) -> Table {
+    Table::small(&columns(), all.iter().map(|of| row(of, viewer)))
 }
 
 pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
@@ -69,13 +79,7 @@ pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<View
         let is_shown = |of: &&SubscriptionRow| of.status.name() == show || show == TRIAL && of.trial;
         Page::of(lists.subscriptions.rows().filter(is_shown).cloned().collect(), window)
     };
-    let head = [
-        column("Subscription"),
-        column("Customer"),
-        column("Virtual Account").optional(),
-        column("External ID").detail(),
-    ];
-    let columns = [&head, STATE].concat();
+    let columns = columns();
     let fetch = |window| {
         let show = show.clone();
         app.worklists(&viewer, move |lists| list(lists, &show, window))
@@ -84,6 +88,6 @@ pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<View
     let statuses = LineStatus::ALL.map(|status| (status.name(), orders::status_name(status)));
     let statuses = statuses.into_iter().chain([(TRIAL, "Trial")]);
     let table = table.search("Subscription, customer or license").choice("show", "Any status", statuses);
-    let new = viewer.is_operator().then(|| Verb::link("New subscription", subscription_state::PATH));
+    let new = viewer.may_sell().then(|| Verb::link("New subscription", subscription_state::PATH));
     Ok(viewer.shell(PATH, "Subscriptions").verbs(new).table(table.empty("No subscriptions yet.").counting_all()).page())
 }

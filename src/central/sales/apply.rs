@@ -2,11 +2,14 @@
 
 use super::buyer::subscriber;
 use super::references::{record_reference, reference_warning, repeat, reserve_reference};
-use super::{StoredBook, book_of, book_with, find_order, find_subscription, load_catalog, save_catalog};
-use crate::refusal::{Result, refused};
+use super::{
+    Reference, StoredBook, announce_sales, book_of, book_with, find_order, find_subscription, load_catalog,
+    save_catalog,
+};
+use crate::refusal::{Refusal, Result, refused};
 use crate::store::{Change, FormerName, SmartAccount, Snapshot, VirtualAccount};
 use documents::RefusalReason;
-use orders::{AddOrder, Booked, Booking, Context, OrderAction, OrderReply, fingerprint};
+use orders::{AddOrder, Booked, Booking, Context, OrderAction, OrderReply, Quote, Shown, fingerprint};
 
 pub fn apply_order(snapshot: &Snapshot, mut booking: Booking, change: &mut Change) -> Result<Box<OrderReply>> {
     let change = if booking.options.dry_run { &mut change.clone() } else { change };
@@ -14,12 +17,13 @@ pub fn apply_order(snapshot: &Snapshot, mut booking: Booking, change: &mut Chang
     let is_final = booking.options.is_final;
     let digest = if is_final { fingerprint(&(&identity, "final")) } else { fingerprint(&identity) };
     if let Some(reference) = identity.reference()
-        && let Some(repeat) = repeat(snapshot, reference, &booking.action, digest)?
+        && let Some(repeat) = repeat(snapshot, reference, &identity, digest)?
     {
         return Ok(repeat);
     }
     let mut warnings = Vec::new();
     let (before, named) = find_book(snapshot, &booking.action, change, &mut warnings)?;
+    check_shown(booking.options.shown, &before, named)?;
     let mut book = before.clone();
     let mut catalog = load_catalog(snapshot)?;
     let now = change.now;
@@ -28,15 +32,23 @@ pub fn apply_order(snapshot: &Snapshot, mut booking: Booking, change: &mut Chang
         action.event().check(now)?;
     }
     let mut context = Context { now: as_of, ..change.context() };
-    let Booked { order: index, warnings: own_warnings, about_grace, .. } =
-        book.book(&booking.action, named, is_final, &mut catalog, &mut context)?;
+    let Booked { order: index, warnings: own_warnings, ends_paid_licenses } =
+        book.book(&booking.action, named, &mut catalog, &mut context)?;
+    let mut new_reference = identity.reference();
     if let (OrderAction::Set(id, _), None) = (&identity, named) {
         reserve_reference(id, &book.orders()[index], fingerprint(id), change);
+        new_reference = Some(id.as_str());
     }
     save_catalog(&catalog, change);
     warnings.extend(own_warnings);
-    warnings.extend(identity.reference().and_then(|reference| reference_warning(&before, reference)));
-    let quote = book.quote(&before, &snapshot.usage(&book.account)?, warnings, now);
+    if let Some(new) = new_reference {
+        // Only a person mistypes often enough to compare with the references of all customers.
+        warnings.extend(match booking.options.shown {
+            Some(_) => reference_warning(new, snapshot.names(&[Reference::TABLE])?.iter()),
+            None => reference_warning(new, before.orders().iter().filter_map(|order| order.reference.as_ref())),
+        });
+    }
+    let quote = Quote { ends_paid_licenses, ..book.quote(&before, &snapshot.usage(&book.account)?, warnings, now) };
     if booking.options.quote.is_some_and(|confirmed| confirmed != quote.id) {
         let message = "the result is no longer the one that you confirmed. Nothing was booked; check it again";
         return Err(refused(RefusalReason::Changed, message));
@@ -48,10 +60,13 @@ pub fn apply_order(snapshot: &Snapshot, mut booking: Booking, change: &mut Chang
     let done = if news.is_empty() {
         format!("Order {}: nothing to change.", book.orders()[index].id())
     } else {
-        change.audit(identity.names().0, &format!("{}: {news}", book.customer()));
+        change.audit(identity.name(), &format!("{}: {news}", book.customer()));
+        announce_sales(&before, &book, Some(index), change);
         news
     };
     let mut reply = book.reply(index, &done, now);
+    let has_warnings = !quote.warnings.is_empty();
+    reply.quote = Some(quote);
     if matches!(identity, OrderAction::Add(_)) {
         let lines = &book.orders()[index].lines;
         let mut holdings = reply.holdings.clone();
@@ -60,7 +75,7 @@ pub fn apply_order(snapshot: &Snapshot, mut booking: Booking, change: &mut Chang
         reply.done = book.confirmation(&done, &holdings);
     }
     if matches!(identity, OrderAction::Set(..)) {
-        reply.repeated = !has_news && quote.warnings.is_empty();
+        reply.repeated = !has_news && !has_warnings;
         let mut holdings = reply.holdings.clone();
         holdings
             .iter_mut()
@@ -70,13 +85,28 @@ pub fn apply_order(snapshot: &Snapshot, mut booking: Booking, change: &mut Chang
         if snapshot.bytes(&SmartAccount::key(&book.account.smart_account))?.is_none() {
             reply.done += &format!("\n{} is a new customer.", book.account.smart_account);
         }
-        for stop in holdings.iter().filter_map(|holding| holding.stop_in_words(now)) {
-            reply.done.extend(["\n", &stop]);
-        }
     }
-    reply.done.extend(about_grace.map(|text| format!("\n{text}")));
-    reply.quote = Some(quote);
+    for stop in reply.stops_in_words(now) {
+        reply.done.extend(["\n", &stop]);
+    }
     Ok(reply)
+}
+
+/// A form must neither replace a subscription that it took for new, nor undo a change that it has not shown.
+fn check_shown(shown: Option<Shown>, book: &StoredBook, first: Option<usize>) -> Result<()> {
+    match shown.zip(first) {
+        Some((Shown::New, first)) => {
+            let (name, owner) = (book.orders()[first].name(), book.customer());
+            let message = format!("subscription {name} of {owner} already has this ID; edit it, or use a new ID");
+            Err(Refusal { reason: RefusalReason::Exists, message, field: "reference" }.into())
+        }
+        Some((Shown::History(length), first)) if length != book.history_of(first) => {
+            let message = "the subscription has changed since you opened this form. Nothing was saved; the form now \
+                           shows its present state";
+            Err(refused(RefusalReason::Changed, message))
+        }
+        _ => Ok(()),
+    }
 }
 
 /// Names the order of `action` by its id. Returns the form of the action by which a repeat is recognized.
@@ -92,6 +122,10 @@ fn identify(snapshot: &Snapshot, action: &mut OrderAction) -> Result<OrderAction
         // The names may change between two attempts.
         smart_account.clear();
         virtual_account.clear();
+    }
+    if let A::Add(sale) = &mut identity {
+        // Stored digests are of lines that were perpetual without saying so.
+        sale.lines.iter_mut().for_each(|line| line.perpetual = false);
     }
     Ok(identity)
 }

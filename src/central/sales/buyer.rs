@@ -1,11 +1,11 @@
 //! Finds the subscription that a whole state is about. A new one gets its first order, and perhaps a new customer.
 
 use super::apply::refuse_former_name;
-use super::{StoredBook, book_of, book_with, find_reference, find_subscription};
+use super::{StoredBook, book_of, find_reference, subscription_book};
 use crate::caller::Caller;
-use crate::refusal::{CentralError, Refusal, Result, check_text, invalid, refused};
+use crate::refusal::{CentralError, Refusal, Result, check_text, invalid};
 use crate::store::{
-    Change, CustomerDetails, SmartAccount, Snapshot, VirtualAccount, create_account, new_virtual_account,
+    Change, CustomerDetails, FormerName, SmartAccount, Snapshot, VirtualAccount, create_account, new_virtual_account,
 };
 use documents::RefusalReason;
 use orders::{OrderRecord, SubscriptionState};
@@ -22,11 +22,16 @@ pub fn subscriber(
         let customer = customer(snapshot, state, change, warnings)?;
         return Ok((book_for(snapshot, &customer, state, change)?, None));
     }
-    let deleted = || refused(RefusalReason::InUse, format!("the account of subscription {id} was deleted"));
-    let (book, first) = book_with(snapshot, &find_subscription(snapshot, id)?)?.ok_or_else(deleted)?;
-    let SmartAccount { name, details, .. } = snapshot.smart_account(&book.account.smart_account)?;
-    let is_other_customer =
-        state.customer.as_ref().is_some_and(|given| Some(given) != details.external_id.as_ref() && *given != name);
+    let (book, first) = subscription_book(snapshot, id)?;
+    let SmartAccount { id: owner, name, details, .. } = snapshot.smart_account(&book.account.smart_account)?;
+    // Beside an external ID, the name is only for a new customer.
+    let is_other_customer = match state.customer.as_ref().or(state.customer_name.as_ref()) {
+        Some(given) if Some(given) != details.external_id.as_ref() && *given != name => {
+            let is_taken = snapshot.smart_account_by_id_or_name(given)?.is_some();
+            is_taken || !FormerName::Customer(given).holders(snapshot)?.contains(&owner)
+        }
+        _ => false,
+    };
     if is_other_customer || state.virtual_account.as_ref().is_some_and(|site| *site != book.account.name) {
         let message = format!(
             "subscription {id} belongs to {}, and the external ID of {name} is {}. Nothing was changed; check the IDs, \
@@ -34,7 +39,7 @@ pub fn subscriber(
             book.customer(),
             details.external_id.as_deref().unwrap_or("not set"),
         );
-        return Err(Refusal { reason: RefusalReason::Exists, message, field: "customer" }.into());
+        return Err(Refusal { reason: RefusalReason::Exists, message, field: "reference" }.into());
     }
     Ok((book, Some(first)))
 }

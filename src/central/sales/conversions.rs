@@ -1,6 +1,6 @@
 //! The catalog of old licenses, and their conversion. Each one is converted once, for one customer.
 
-use super::{StoredBook, check_tag, load_catalog, save_catalog};
+use super::{StoredBook, announce_sales, check_tag, load_catalog, save_catalog};
 use crate::refusal::{Result, check_text, refused, with_warnings};
 use crate::store::{CentralEvent, Change, Snapshot, key};
 use documents::{BillingKind, Digest, LicenseTerms, OldQuestion, RefusalReason, TermTerms};
@@ -196,6 +196,7 @@ fn convert_one(
         }
     };
     new.save(book, change)?;
+    announce_sales(book, &new, None, change);
     old.becomes.iter().for_each(|license| catalog.learn(license));
     change.audit("convert", &format!("{} for {smart}/{va}", old.description));
     change.announce(CentralEvent {

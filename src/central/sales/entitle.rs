@@ -1,6 +1,6 @@
 //! Sets the total or the policy of one of a customer's licenses.
 
-use super::{load_book, load_catalog, save_catalog};
+use super::{announce_sales, load_book, load_catalog, save_catalog};
 use crate::refusal::{Result, refused, with_warnings};
 use crate::store::{Change, Snapshot};
 use documents::RefusalReason;
@@ -21,7 +21,8 @@ pub fn entitle(snapshot: &Snapshot, request: SetLicense, change: &mut Change) ->
     let mut holdings = book.holdings(&[&tag], change.now);
     book.spell_out_rules(&mut holdings, |_| change.now);
     let confirmation = book.confirmation(&book.news(&before).join("\n"), &holdings);
-    warnings.extend(before.entitle_warnings(&book, &tag, change.now));
+    announce_sales(&before, &book, None, change);
+    warnings = book.quote(&before, &[], warnings, change.now).warnings;
     let lines = [vec![confirmation], book.new_exceptions(&before), book.reduced_conversions(&before)].concat();
     Ok(with_warnings(lines.join("\n"), &warnings))
 }

@@ -60,6 +60,14 @@ pub fn find_subscription(snapshot: &Snapshot, name: &str) -> Result<OrderRecord>
     Ok(book.orders()[book.first_order(index)].clone())
 }
 
+/// The book of the subscription to which the named order belongs, and the index of its first order.
+pub fn subscription_book(snapshot: &Snapshot, name: &str) -> Result<(StoredBook, usize)> {
+    let deleted = || refused(RefusalReason::InUse, format!("the account of subscription {name} was deleted"));
+    let (book, index) = book_with(snapshot, &find_order(snapshot, name)?)?.ok_or_else(deleted)?;
+    let first = book.first_order(index);
+    Ok((book, first))
+}
+
 pub fn show_order(snapshot: &Snapshot, caller: &Caller, name: &str, now: Millis) -> Result<Box<OrderReply>> {
     show(snapshot, caller, name, find_order(snapshot, name)?, now)
 }

@@ -1,12 +1,14 @@
-//! Older stores have terms instead of orders, and no catalog.
+//! Older stores have terms instead of orders, no catalog, and orders that leave things unsaid.
 
-use super::{StoredBook, book_of, load_catalog, save_catalog};
+use super::{ORDER_TABLE, StoredBook, book_of, load_catalog, order_key, save_catalog};
 use crate::refusal::Result;
 use crate::service::Service;
-use crate::store::{Change, Order, SmartAccount, Snapshot, VirtualAccount};
+use crate::store::{Change, Order, SmartAccount, Snapshot, VirtualAccount, decode};
 use documents::{Digest, LicenseTerms};
-use orders::{OrderLine, Rule, bare};
-use std::collections::BTreeMap;
+use license::Millis;
+use orders::{Book, OrderLine, OrderRecord, Owner, Rule, bare};
+use serde::Deserialize;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// One commit changes all records and the format, so no older program can overwrite what orders say.
 pub fn turn_terms_into_orders(service: &Service) -> Result<()> {
@@ -27,7 +29,7 @@ fn order_terms_of(snapshot: &Snapshot, account: VirtualAccount, change: &mut Cha
         let mut lines: Vec<_> = license.terms.iter().map(|term| OrderLine::new(&license.tag, term)).collect();
         lines.sort_by_key(|line| line.start);
         for mut line in lines {
-            line.series = book.line_before(&line).map_or_else(|| series(&line), |before| before.series);
+            line.series = book.line_before(&line).map_or_else(|| series(&line), |(_, before)| before.series);
             book.add(vec![line], "takes over the term", &mut change.context());
         }
     }
@@ -104,6 +106,39 @@ pub fn identify_changes(snapshot: &Snapshot, change: &mut Change) -> Result<()> 
         if entry.at >= snapshot.get(&customer.renamed_key())?.unwrap_or(customer.created) {
             entry.smart_account_id = Some(customer.id);
             change.batch.put(&Order::key(entry.seq), &entry);
+        }
+    }
+    Ok(())
+}
+
+/// The part of an order that only formats 5 and 6 have.
+#[derive(Deserialize)]
+struct OrderOfFormat6 {
+    lines: Vec<LineOfFormat6>,
+}
+
+#[derive(Deserialize)]
+struct LineOfFormat6 {
+    /// The moments of the losses that no grace period follows.
+    #[serde(default)]
+    final_ends: BTreeSet<Millis>,
+}
+
+/// See [`Book::from_format_6`]. The orders of deleted accounts are converted too.
+pub fn state_what_orders_implied(snapshot: &Snapshot, change: &mut Change) -> Result<()> {
+    let mut books = BTreeMap::<_, (Vec<OrderRecord>, Vec<OrderOfFormat6>)>::new();
+    snapshot.each(&[ORDER_TABLE], |key, value| {
+        let order: OrderRecord = decode(key, value)?;
+        let (orders, stored) = books.entry(order.virtual_account_id).or_default();
+        orders.push(order);
+        stored.push(decode(key, value)?);
+        Ok(())
+    })?;
+    for (orders, stored) in books.into_values() {
+        let book = Book::new(Owner::default(), orders);
+        let converted = book.from_format_6(|id, at| stored[id.order].lines[id.line].final_ends.contains(&at));
+        for order in converted {
+            change.batch.put(&order_key(&order), &order);
         }
     }
     Ok(())

@@ -79,10 +79,10 @@ pub(super) fn repeat(
     Ok(Some(reply))
 }
 
-pub(super) fn reference_warning(book: &Book, new: &str) -> Option<String> {
+/// The warning about a `new` reference that looks like a `known` one.
+pub(super) fn reference_warning(new: &str, mut known: impl Iterator<Item = impl AsRef<str>>) -> Option<String> {
     let looks = input::name::look(new);
-    let mut known = book.orders().iter().filter_map(|order| order.reference.as_deref());
-    known.find(|known| input::name::look(known) == looks).map(|known| similar_reference(new, known))
+    known.find(|known| input::name::look(known.as_ref()) == looks).map(|known| similar_reference(new, known.as_ref()))
 }
 
 /// Lets `reference` lead to an order that has it as its name.

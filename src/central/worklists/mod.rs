@@ -209,8 +209,10 @@ impl Worklists {
 
 /// When quantities change, or lines move between the lists. The days left change at midnight.
 fn dates_of(book: &Book, now: Millis) -> impl Iterator<Item = Millis> {
-    book.orders().iter().flat_map(|order| &order.lines).flat_map(move |line| {
+    let of_maintenance = (!book.outlasting_maintenance(now).is_empty()).then(|| Day::of(now).end());
+    let of_lines = book.orders().iter().flat_map(|order| &order.lines).flat_map(move |line| {
         let of_end = line.ends().into_iter().flat_map(move |end| [Day::of(now).end(), end, end.plus(LAPSED_KEPT + 1)]);
         line.steps().map(|(from, _)| from).chain([line.start]).chain(of_end)
-    })
+    });
+    of_lines.chain(of_maintenance)
 }

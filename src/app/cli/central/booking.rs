@@ -2,11 +2,15 @@
 
 use super::super::error::CliError;
 use super::super::output::{Format, put};
-use super::super::terminal::Yes;
+use super::super::terminal::{Yes, is_interactive};
 use super::print::for_people;
 use super::{ask, invite, unexpected};
 use crate::cli::console::errln;
-use central::admin::{Booking, Day, Invited, Moment, OrderAction, OrderReply, Reply, Request};
+use central::admin::{
+    BillingPeriod, Booking, Day, Invited, Moment, OrderAction, OrderReply, RenewSubscription, RenewalRules, Reply,
+    Request, SubscriptionEvent,
+};
+use clap::ArgGroup;
 use std::path::Path;
 
 #[derive(clap::Args, Debug)]
@@ -26,9 +30,44 @@ pub struct Sending {
 
 #[derive(clap::Args, Debug, Default)]
 pub struct Finality {
-    /// No grace period follows what ends, as after a refund.
+    /// Has no effect: no grace period follows a cancellation or a reduction.
     #[arg(long = "final")]
     pub is_final: bool,
+}
+
+#[derive(clap::Args, Debug)]
+pub struct Period {
+    /// How often it is billed: monthly, quarterly or yearly. A monthly subscription has a shorter grace period, and is
+    /// not listed in Renewals. Default: as before, or the longer grace period.
+    #[arg(long, value_name = "PERIOD")]
+    pub billing_period: Option<BillingPeriod>,
+}
+
+#[derive(clap::Args, Debug)]
+#[command(group(ArgGroup::new("length").args(["last_day", "days", "months", "years"]).required(true)))]
+pub struct Renewal {
+    #[command(flatten)]
+    end: End,
+    /// First day of the term. Default: the day after the last term, or today after a cancellation.
+    #[arg(long, value_name = "DATE")]
+    first_day: Option<Moment>,
+    /// Quantity to renew. Default: the last one, or the one that is scheduled.
+    #[arg(long, value_name = "N")]
+    quantity: Option<u64>,
+    /// The rules of the renewal: keep, or catalog. Default: keep, unless a trial becomes a longer term.
+    #[arg(long, value_name = "WHICH")]
+    rules: Option<RenewalRules>,
+    #[command(flatten)]
+    period: Period,
+}
+
+impl Renewal {
+    pub fn request(self, event: SubscriptionEvent) -> RenewSubscription {
+        let Self { quantity, rules, period: Period { billing_period }, .. } = self;
+        let End { last_day, days, months, years } = self.end.after(self.first_day);
+        let first_day = self.first_day.map(Moment::first_day);
+        RenewSubscription { event, first_day, last_day, days, months, years, quantity, rules, billing_period }
+    }
 }
 
 #[derive(clap::Args, Debug)]
@@ -80,11 +119,16 @@ impl Sending {
         let mut booking = Booking::from(action);
         booking.options.ordered_on = self.ordered_on;
         booking.options.is_final = finality.is_final;
-        if let Some(question) = question.filter(|_| !self.dry_run) {
+        // A script sends the state of its billing system, and nobody could answer for it.
+        let may_ask = question.is_some() || matches!(booking.action, OrderAction::Set(..)) && is_interactive();
+        if may_ask && !self.dry_run {
             booking.options.dry_run = true;
             let preview = ask_order(dir, Request::Book(booking.clone())).await?;
-            self.yes.confirm(&format!("{}\n{question}", preview_text(&preview)))?;
-            booking.options.quote = preview.quote.map(|quote| quote.id);
+            let ends_paid_licenses = preview.quote.as_ref().is_some_and(|quote| quote.ends_paid_licenses);
+            if let Some(question) = question.or(ends_paid_licenses.then_some("End these paid licenses?")) {
+                self.yes.confirm(&format!("{}\n{question}", preview_text(&preview)))?;
+                booking.options.quote = preview.quote.map(|quote| quote.id);
+            }
         }
         booking.options.dry_run = self.dry_run;
         let may_invite = booking.may_invite();

@@ -23,15 +23,15 @@ use std::path::Path;
   licraft central entitle --smart-account Example --virtual-account Default \\
       --license LIC_LAB --name \"Lab License\" --quantity 0
   licraft central entitle --smart-account Example --virtual-account Default \\
-      --license LIC_BASE --name \"Base License\" --quantity 100 --covered-by LIC_PREMIUM
+      --license LIC_BASE --name \"Base License\" --covered-by LIC_PREMIUM
   licraft central entitle --smart-account Example --virtual-account Default \\
-      --license LIC_SEAT --name \"Floating Seat\" --quantity 20 --overage refuse --lease 300
+      --license LIC_SEAT --name \"Floating Seat\" --quantity 20 --perpetual --lease 300
   licraft central entitle --smart-account Example --virtual-account Default \\
       --license LIC_SEAT --versions 4.x
 
 Omitted options keep their values. The quantity replaces that of the term with the same last day, from now or from
---term-start on; without such a term, it adds one. A term that starts when another ends counts as its renewal. Without
---term-end, it is the perpetual quantity. To sell, renew or cancel, use `licraft central subscription set`.")]
+--term-start on; without such a term, it adds one, which needs --term-end or --perpetual. A term that starts when another
+ends counts as its renewal. To sell, renew or cancel, use `licraft central subscription set`.")]
 pub struct Args {
     /// The customer.
     #[arg(long, value_name = "NAME")]
@@ -48,9 +48,12 @@ pub struct Args {
     /// First day with this quantity (YYYY-MM-DD, UTC). Default: today.
     #[arg(long, value_name = "DATE", value_parser = first_day)]
     term_start: Option<Day>,
-    /// Last day of the term (YYYY-MM-DD, UTC). Default: no end.
+    /// Last day of the term (YYYY-MM-DD, UTC).
     #[arg(long, value_name = "DATE", value_parser = last_day)]
     term_end: Option<Day>,
+    /// The term has no end.
+    #[arg(long, conflicts_with = "term_end")]
+    perpetual: bool,
     /// Billing type of the term. If omitted, an existing term keeps its billing type.
     #[arg(long, value_parser = BillingParser, default_value = "prepaid")]
     billing: Typed,
@@ -211,6 +214,7 @@ pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError>
         quantity: args.quantity,
         first_day: args.term_start,
         last_day: args.term_end,
+        perpetual: args.perpetual,
         billing: args.billing.0.map(Into::into),
         export_controlled: args.rules.export_controlled(),
         covered_by: args.rules.covered_by(),

@@ -2,7 +2,7 @@
 
 use super::super::error::CliError;
 use super::super::output::{Format, Row, cell, print_json, print_list, put, text_or_none, time};
-use super::booking::{End, Finality, Sending, ask_order, first_day, last_day, next_midnight};
+use super::booking::{End, Finality, Period, Renewal, Sending, ask_order, first_day, last_day, next_midnight};
 use super::entitle::{BillingArg, LicenseArgs};
 use super::invite::with_invitation;
 use super::print::for_people;
@@ -11,13 +11,14 @@ use super::{ask, details, unexpected};
 use crate::cli::console::errln;
 use central::admin::{
     AddOrder, CancelOrder, ChangeOrder, Day, FindOrders, Holding, Invited, LineRow, Moment, NewLine, OrderAction,
-    OrderEvent, OrderReply, OrderRow, RenewOrder, RenewalRules, Reply, Request, tag_and_quantity,
+    OrderEvent, OrderReply, OrderRow, RenewOrder, RenewSubscription, Reply, Request, SubscriptionEvent,
+    tag_and_quantity,
 };
 use clap::{ArgGroup, Subcommand};
 use serde_json::{Value, json};
 use std::path::Path;
 
-/// List orders, or book a single step that a subscription's state cannot express.
+/// List the orders that make up subscriptions, or book a single one.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
   licraft central order add --smart-account Example --virtual-account Default \\
@@ -34,50 +35,29 @@ pub struct Args {
 
 #[derive(Subcommand, Debug)]
 enum Verb {
-    /// Create an order, which adds to the customer's existing licenses.
+    /// Start a subscription, which adds to the customer's existing licenses.
     #[command(after_help = "Examples:
   licraft central order add --smart-account Example --virtual-account Default \\
-      --license LIC_TRIAL --quantity 5 --days 14
+      --license LIC_TRIAL --quantity 5 --days 14 --trial
   licraft central order add --smart-account Example --virtual-account Default \\
       --license LIC_BASE=100 --license LIC_SEAT=20 --last-day 2028-12-31 --reference INV-1
 
 Licenses and their policies come from the catalog; see `licraft central catalog set`. A tag that is not in it needs
---name. Without an end, the license is perpetual. A customer can have 1,000 current and future terms of a license.
-
-Policy options make an exception for this customer. They start and end with this order and its renewals, unless its tag
-is new to the catalog:
-- They apply to all of the customer's licenses with this tag. If two orders set the same option, the newest sale wins.
-  To upgrade only some licenses, sell another tag.
-- A new order cannot tighten the overage, grace, version or maintenance options of an active order. Use
-  `licraft central entitle` instead.
-- When the last order expires, its options stay through the grace period, and its restrictions stay until the next
-  order starts. A maintenance date survives an expiry, but not a cancellation.
-- A name, export control and substitution outlast the order.")]
+--name. Policy options make an exception that starts and ends with this subscription. They apply to all of the
+customer's licenses with this tag, so they cannot restrict what another subscription has sold.")]
     Add(Box<AddArgs>),
-    /// Renew an order. The renewal starts when the order, or its latest renewal, expires.
-    #[command(group(ArgGroup::new("length").args(["last_day", "days", "months", "years"]).required(true)), after_help = "Examples:
+    /// Renew the lines of an order, as `subscription renew` does.
+    #[command(after_help = "Examples:
   licraft central order renew INV-1 --years 1 --reference INV-2
   licraft central order renew ord_1 --line 2 --days 30 --quantity 15
 
-A renewal fills the gap that a cancelled renewal has left, if it fits. One that would lie entirely in the past needs
---first-day. Monthly terms keep their original day: from January 31, they end on February 28, March 30 and April 30.
-
-A trial that you renew for a longer term gets the catalog's policy, unless you pass --rules keep. A trial is a short
-order without a grace period, or one with an attribute value `trial`.")]
+A renewal fills the gap that a cancelled renewal has left, if it fits. Monthly terms keep their original day: from
+January 31, they end on February 28, March 30 and April 30.")]
     Renew {
         #[command(flatten)]
         of: Target,
         #[command(flatten)]
-        end: End,
-        /// First day of a late renewal (YYYY-MM-DD, UTC). Default: the day after the last term.
-        #[arg(long, value_name = "DATE")]
-        first_day: Option<Moment>,
-        /// Quantity to renew. Default: the quantity on the last day of the previous term.
-        #[arg(long, value_name = "N")]
-        quantity: Option<u64>,
-        /// The rules of the renewal: keep, or catalog. Default: keep, unless a trial becomes a longer term.
-        #[arg(long, value_name = "WHICH")]
-        rules: Option<RenewalRules>,
+        renewal: Renewal,
     },
     /// Change the quantity or the last day of an order line. Its renewals are not affected.
     #[command(group(ArgGroup::new("new").required(true).multiple(true)), after_help = "Examples:
@@ -102,7 +82,7 @@ Past days do not change. A new quantity replaces the changes that were scheduled
     },
     /// Cancel an order or one line, for example after a refund. Renewals and other orders are not affected.
     #[command(after_help = "Examples:
-  licraft central order cancel INV-2 --final --yes
+  licraft central order cancel INV-2 --yes
   licraft central order cancel ord_1 --line 2 --from 2028-07-01 --yes")]
     Cancel {
         #[command(flatten)]
@@ -177,11 +157,19 @@ struct AddArgs {
     /// Quantity of each line.
     #[arg(long, value_name = "N")]
     quantity: Option<u64>,
-    /// First day of the term (YYYY-MM-DD, UTC). Default: now. Without a last day or a length, it is perpetual.
+    /// First day of the term (YYYY-MM-DD, UTC). Default: now.
     #[arg(long, value_name = "DATE")]
     first_day: Option<Moment>,
     #[command(flatten)]
     end: End,
+    /// The licenses never expire.
+    #[arg(long, conflicts_with_all = ["last_day", "days", "months", "years", "trial"])]
+    perpetual: bool,
+    /// It is a trial, so no grace period follows.
+    #[arg(long)]
+    trial: bool,
+    #[command(flatten)]
+    period: Period,
     /// Billing type. Default: as in the customer's last order of the license, or prepaid.
     #[arg(long, value_enum)]
     billing: Option<BillingArg>,
@@ -207,6 +195,8 @@ impl AddArgs {
             days: end.days,
             months: end.months,
             years: end.years,
+            perpetual: self.perpetual,
+            trial: self.trial,
             billing: self.billing.map(Into::into),
             export_controlled: self.rules.export_controlled(),
             covered_by: self.rules.covered_by(),
@@ -227,7 +217,9 @@ impl AddArgs {
         }
         let (smart_account, virtual_account) = (self.smart_account, self.virtual_account);
         let reference = self.sending.reference.clone();
-        let sale = AddOrder { smart_account, virtual_account, virtual_account_id: None, reference, lines };
+        let billing_period = self.period.billing_period;
+        let sale =
+            AddOrder { smart_account, virtual_account, virtual_account_id: None, reference, lines, billing_period };
         Ok((OrderAction::Add(sale), self.sending))
     }
 }
@@ -236,11 +228,22 @@ pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError>
     let mut finality = Finality::default();
     let (action, sending) = match args.verb {
         Verb::Add(args) => args.order(dir).await?,
-        Verb::Renew { of: Target { order, line, sending }, end, first_day, quantity, rules } => {
-            let End { last_day, days, months, years } = end.after(first_day);
+        Verb::Renew { of: Target { order, line, sending }, renewal } => {
+            let RenewSubscription { first_day, last_day, days, months, years, quantity, rules, billing_period, .. } =
+                renewal.request(SubscriptionEvent::default());
             let reference = sending.reference.clone();
-            let first_day = first_day.map(Moment::first_day);
-            let renewal = RenewOrder { reference, line, last_day, days, quantity, first_day, months, years, rules };
+            let renewal = RenewOrder {
+                reference,
+                line,
+                last_day,
+                days,
+                quantity,
+                first_day,
+                months,
+                years,
+                rules,
+                billing_period,
+            };
             (OrderAction::Renew(order, renewal), sending)
         }
         Verb::Change { of: Target { order, line, sending }, quantity, from, last_day, finality: chosen } => {
@@ -302,7 +305,7 @@ fn show(format: Format, reply: OrderReply, invited: Option<Invited>) {
             print_list(format, "renewals", &reply.renewals.iter().flat_map(line_rows).collect::<Vec<_>>());
         }
         put("\n");
-        print_list(format, "history", &history(order));
+        print_list(format, "history", &history(&order.history));
         put(&format!("\n{}\n", for_people(&reply.done)));
     }
 }
@@ -327,7 +330,7 @@ fn head(order: &OrderRow) -> Row {
 }
 
 pub fn whole(order: &OrderRow) -> Row {
-    head(order).with("lines", json!(lines(&Row::new(), order))).with("history", json!(history(order)))
+    head(order).with("lines", json!(lines(&Row::new(), order))).with("history", json!(history(&order.history)))
 }
 
 fn lines(head: &Row, order: &OrderRow) -> Vec<Row> {
@@ -348,7 +351,7 @@ fn lines(head: &Row, order: &OrderRow) -> Vec<Row> {
     order.lines.iter().map(row).collect()
 }
 
-fn history(order: &OrderRow) -> Vec<Row> {
+pub fn history<'a>(events: impl IntoIterator<Item = &'a OrderEvent>) -> Vec<Row> {
     let row = |event: &OrderEvent| {
         Row::new()
             .with("time", time(event.at.0))
@@ -356,5 +359,5 @@ fn history(order: &OrderRow) -> Vec<Row> {
             .with("reference", cell(event.reference.clone()))
             .with("what", cell(event.what.as_str()))
     };
-    order.history.iter().map(row).collect()
+    events.into_iter().map(row).collect()
 }

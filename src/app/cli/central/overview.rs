@@ -99,6 +99,8 @@ pub async fn renewals(dir: &Path, RenewalsArgs { days }: RenewalsArgs, format: F
             .with("order", cell(line.order))
             .with("line", cell(line.line))
             .with("cancelled", cell(line.cancelled))
+            .with("subscription", cell(line.subscription))
+            .with("maintenance", cell(line.maintenance))
             .json_only("reference", cell(line.reference))
     };
     let over_use = |over: OverUsed| {

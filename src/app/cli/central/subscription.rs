@@ -3,15 +3,15 @@
 use super::super::error::CliError;
 use super::super::output::{Format, Row, cell, print_json, print_list, put, text_or_none};
 use super::super::terminal::Yes;
-use super::booking::{End, Finality, Sending, ask_order, last_day};
+use super::booking::{Finality, Period, Renewal, Sending, ask_order, first_day, last_day};
 use super::invite::with_invitation;
-use super::order::{holdings, line_rows, whole};
+use super::order::{history, holdings, line_rows, whole};
 use super::print::for_people;
 use super::{ask, unexpected};
 use central::admin::{
-    CancelSubscription, ChangeSubscription, Day, Invited, LineStatus, Moment, OrderAction, OrderReply,
-    RenewSubscription, RenewalRules, Reply, Request, Subscription, SubscriptionAction, SubscriptionEvent,
-    SubscriptionItem, SubscriptionRow, SubscriptionState, SubscriptionStatus, tag_and_quantity,
+    CancelSubscription, ChangeSubscription, Day, Invited, LineStatus, Moment, OrderAction, OrderReply, PaidUntil,
+    Reply, Request, Subscription, SubscriptionAction, SubscriptionEvent, SubscriptionItem, SubscriptionRow,
+    SubscriptionState, SubscriptionStatus, tag_and_quantity,
 };
 use clap::{ArgGroup, Subcommand};
 use serde_json::json;
@@ -24,10 +24,7 @@ use std::path::Path;
   licraft central subscription list
   licraft central subscription show SUB-1
 
-`set` is all that you need. The other commands change one part of a subscription, or of an order with its renewals.
-Each license of a subscription is a line of its first order. Unlike with `set`, a grace period follows a cancellation,
-reduction or suspension that they book. With --final, none follows the cancellation, or any reduction of that line and
-its renewals.")]
+`set` is all that you need. The other commands change one part of the state, and take a --reference.")]
 pub struct Args {
     #[command(subcommand)]
     verb: Verb,
@@ -40,12 +37,14 @@ enum Verb {
   licraft central subscription set SUB-1 --customer C-1 --customer-name Example \\
       --item LIC_BASE=10 --status trial --paid-until 2028-01-14
   licraft central subscription set SUB-1 --item LIC_BASE=10 --item LIC_SEAT=2 \\
-      --paid-until 2028-12-31
+      --paid-until 2028-12-31 --billing-period yearly
+  licraft central subscription set SUB-2 --customer C-1 --item LIC_BASE=1 --perpetual \\
+      --maintenance-until 2028-12-31
   licraft central subscription set SUB-1 --item LIC_BASE=10 --paid-until 2028-12-31 --ends --dry-run
   licraft central subscription set SUB-1 --status cancelled --yes
 
 A customer's first sale prints the invitation for their server. A lower quantity or a license that you
-leave out takes effect now, with no grace period.")]
+leave out takes effect now, with no grace period. On a terminal, the command asks before it ends a paid license.")]
     Set(StateArgs),
     /// List the subscriptions with their state, for example to compare them with your billing system.
     #[command(after_help = "Examples:
@@ -57,23 +56,14 @@ leave out takes effect now, with no grace period.")]
         customer: Option<String>,
     },
     /// Sell the next term. This also continues a cancelled subscription.
-    #[command(group(ArgGroup::new("length").args(["last_day", "days", "months", "years"]).required(true)), after_help = "Examples:
+    #[command(after_help = "Examples:
   licraft central subscription renew SUB-1 --months 1 --reference INV-2
   licraft central subscription renew SUB-1 --last-day 2028-12-31T17:00-08:00 --reference INV-3")]
     Renew {
         #[command(flatten)]
         of: Target,
         #[command(flatten)]
-        end: End,
-        /// First day of the term. Default: the day after the last term, or today after a cancellation.
-        #[arg(long, value_name = "DATE")]
-        first_day: Option<Moment>,
-        /// Quantity to renew. Default: the last one, or the one that is scheduled.
-        #[arg(long, value_name = "N")]
-        quantity: Option<u64>,
-        /// The rules of the renewal: keep, or catalog. Default: keep, unless a trial becomes a longer term.
-        #[arg(long, value_name = "WHICH")]
-        rules: Option<RenewalRules>,
+        renewal: Renewal,
     },
     /// Change the quantity or the license, for the present term and all later ones.
     #[command(group(ArgGroup::new("new").required(true).multiple(true)), after_help = "Examples:
@@ -93,7 +83,7 @@ leave out takes effect now, with no grace period.")]
     },
     /// End the subscription with all its renewals.
     #[command(after_help = "Examples:
-  licraft central subscription cancel SUB-1 --at-term-end --final --yes")]
+  licraft central subscription cancel SUB-1 --at-term-end --yes")]
     Cancel {
         #[command(flatten)]
         of: Target,
@@ -104,7 +94,7 @@ leave out takes effect now, with no grace period.")]
     #[command(after_help = "Examples:
   licraft central subscription reactivate SUB-1")]
     Reactivate(Target),
-    /// Withhold the licenses until `resume`, for example during a chargeback. The grace period applies.
+    /// Withhold the licenses until `resume`, for example during a chargeback.
     #[command(after_help = "Examples:
   licraft central subscription suspend SUB-1 --yes")]
     Suspend(Target),
@@ -112,11 +102,11 @@ leave out takes effect now, with no grace period.")]
     #[command(after_help = "Examples:
   licraft central subscription resume SUB-1")]
     Resume(Target),
-    /// Show the status of a subscription, and its terms.
+    /// Show the status of a subscription, its terms and its history.
     #[command(after_help = "Examples:
   licraft central subscription show SUB-1")]
     Show {
-        /// Reference or id of the first order.
+        /// Your ID of the subscription, or the ID of one of its orders.
         subscription: String,
     },
 }
@@ -135,9 +125,10 @@ struct StateArgs {
     /// The customer's virtual account, if there are several.
     #[arg(long, value_name = "NAME")]
     virtual_account: Option<String>,
-    /// A license of the catalog with its quantity; repeat it for each license.
-    #[arg(long, value_name = "TAG=N", value_parser = tag_and_quantity)]
-    item: Vec<(String, u64)>,
+    /// A license of the catalog with its quantity; repeat it for each license. If its end differs from the others,
+    /// write TAG=N:DATE or TAG=N:perpetual.
+    #[arg(long, value_name = "TAG=N", value_parser = item)]
+    item: Vec<SubscriptionItem>,
     /// One of trial, active, suspended and cancelled. A late payment is active; a refund is cancelled.
     #[arg(long, value_name = "STATUS", default_value = "active")]
     status: SubscriptionStatus,
@@ -150,6 +141,14 @@ struct StateArgs {
     /// It will not be renewed, so no grace period follows the last paid day.
     #[arg(long)]
     ends: bool,
+    #[command(flatten)]
+    period: Period,
+    /// The day on which it starts (YYYY-MM-DD, UTC). Default: today, or the future day that it already has.
+    #[arg(long, value_name = "DATE", value_parser = first_day)]
+    first_day: Option<Day>,
+    /// Only versions released on or before this date (YYYY-MM-DD) may run; or none. Default: as before.
+    #[arg(long, value_name = "DATE")]
+    maintenance_until: Option<String>,
     /// When your billing system had this state, such as 2028-12-31T17:00:00Z. The newest state wins. Default: now.
     #[arg(long, value_name = "TIME")]
     event_time: Option<Moment>,
@@ -158,6 +157,14 @@ struct StateArgs {
     /// Show what the customer gets and when products stop, and change nothing.
     #[arg(long)]
     dry_run: bool,
+}
+
+fn item(text: &str) -> Result<SubscriptionItem, String> {
+    let (line, until) = match text.rsplit_once(':') {
+        Some((line, until)) if !until.contains('=') && line.contains('=') => (line, Some(until.parse::<PaidUntil>()?)),
+        _ => (text, None),
+    };
+    tag_and_quantity(line).map(|(tag, quantity)| SubscriptionItem { tag, quantity, paid_until: until })
 }
 
 impl StateArgs {
@@ -171,17 +178,19 @@ impl StateArgs {
             }
             _ => None,
         };
-        let items = self.item.into_iter().map(|(tag, quantity)| SubscriptionItem { tag, quantity });
         let state = SubscriptionState {
             customer: self.customer,
             customer_name: self.customer_name,
             virtual_account: self.virtual_account,
-            items: items.collect(),
+            items: self.item,
             status: self.status,
             paid_until: self.paid_until,
             perpetual: self.perpetual,
             ends: self.ends,
             event_time: self.event_time.map(Moment::start),
+            first_day: self.first_day,
+            maintenance_until: self.maintenance_until,
+            billing_period: self.period.billing_period,
         };
         let sending = Sending { reference: None, yes: self.yes, dry_run: self.dry_run, ordered_on: None };
         let action = OrderAction::Set(self.subscription, state);
@@ -191,7 +200,7 @@ impl StateArgs {
 
 #[derive(clap::Args, Debug)]
 struct Target {
-    /// Reference or id of the first order.
+    /// Your ID of the subscription, or the ID of one of its orders.
     subscription: String,
     /// Only the line with this number in the first order, and its renewals.
     #[arg(long, value_name = "N")]
@@ -234,13 +243,7 @@ pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError>
             print_list(format, "subscriptions", &list(dir, customer).await?);
             return Ok(());
         }
-        Verb::Renew { of, end, first_day, quantity, rules } => {
-            let End { last_day, days, months, years } = end.after(first_day);
-            let first_day = first_day.map(Moment::first_day);
-            let request =
-                RenewSubscription { event: of.event(), first_day, last_day, days, months, years, quantity, rules };
-            (SubscriptionAction::Renew(request), None, of)
-        }
+        Verb::Renew { of, renewal } => (SubscriptionAction::Renew(renewal.request(of.event())), None, of),
         Verb::Change { of, quantity, license, when } => {
             let request = ChangeSubscription {
                 event: of.event(),
@@ -306,6 +309,9 @@ fn row(of: SubscriptionRow) -> Row {
         .json_only("status", cell(of.status.name()))
         .json_only("cancelled", cell(of.cancelled))
         .json_only("trial", cell(of.trial))
+        .json_only("firstDay", json!(of.first_day))
+        .json_only("maintenanceUntil", json!(of.maintenance_until))
+        .json_only("billingPeriod", json!(of.billing_period))
 }
 
 fn show(format: Format, first: OrderReply, invited: Option<Invited>) {
@@ -319,6 +325,9 @@ fn show(format: Format, first: OrderReply, invited: Option<Invited>) {
             .with("lastDay", json!(shown.last_day))
             .with("cancelled", cell(shown.cancelled))
             .with("trial", cell(shown.trial))
+            .with("firstDay", json!(shown.first_day))
+            .with("maintenanceUntil", json!(shown.maintenance_until))
+            .with("billingPeriod", json!(shown.billing_period))
             .with("orders", json!(shown.orders.iter().map(whole).collect::<Vec<_>>()))
             .with("holdings", holdings(&shown.holdings))
             .with("repeated", cell(shown.repeated))
@@ -328,6 +337,9 @@ fn show(format: Format, first: OrderReply, invited: Option<Invited>) {
     }
     if format == Format::Table {
         put(&format!("{shown}\n{}\n", for_people(&shown.done)));
+        if let Some(period) = shown.billing_period {
+            put(&format!("It is billed {}.\n", period.name()));
+        }
         for holding in &shown.holdings {
             if let Some(day) = holding.products_stop {
                 put(&format!("Products stop using {}: {day} (UTC).\n", holding.tag));
@@ -336,4 +348,8 @@ fn show(format: Format, first: OrderReply, invited: Option<Invited>) {
         put("\n");
     }
     print_list(format, "terms", &shown.orders.iter().flat_map(line_rows).collect::<Vec<_>>());
+    if format == Format::Table {
+        put("\n");
+        print_list(format, "history", &history(shown.history().into_iter().map(|(_, event)| event)));
+    }
 }

@@ -1,9 +1,10 @@
-//! Terms that end without a renewal.
+//! Terms and maintenance that end without a renewal.
 
-use super::LONGEST_MONTH;
 use crate::book::{Book, LineId};
-use crate::line::{End, OrderLine, TermKind};
+use crate::day::Day;
+use crate::line::{End, OrderLine};
 use crate::order::OrderRecord;
+use crate::subscription::BillingPeriod;
 use license::Millis;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
@@ -22,19 +23,20 @@ impl Book {
     #[must_use]
     pub fn renews_monthly(&self, id: LineId) -> bool {
         let line = self.line(id);
-        let End::Expires(expiry) = line.end() else { return false };
-        let is_monthly = match expiry.kind {
-            TermKind::Monthly => true,
-            TermKind::Trial => false,
-            // An event does not say what a term is, so only a short renewal shows it.
-            TermKind::Regular => {
-                let is_renewal = self.first_order(id.order) != id.order;
-                let is_driven_by_events =
-                    self.subscription_of(id.order).is_some_and(|first| first.newest_state.is_none());
-                is_renewal && is_driven_by_events && expiry.at <= line.start.plus(LONGEST_MONTH)
-            }
-        };
-        is_monthly && !line.is_suspended()
+        let goes_on = matches!(line.end(), End::Expires(_)) && !line.is_trial() && !line.is_suspended();
+        goes_on && self.orders()[self.first_order(id.order)].billing_period == Some(BillingPeriod::Monthly)
+    }
+
+    /// The last terms that outlast their maintenance, with the end of the maintenance.
+    #[must_use]
+    pub fn outlasting_maintenance(&self, now: Millis) -> Vec<Unrenewed<'_>> {
+        let found = self.all_lines().filter_map(|(id, line)| {
+            let policy = line.rules.iter().fold(self.base_policy(&line.tag), |policy, rules| rules.applied_to(policy));
+            let end = policy.maintenance_until?.parse::<Day>().ok()?.end();
+            let outlasts = !line.is_over(end.max(now)) && self.newest(id) == id;
+            outlasts.then(|| Unrenewed { id, order: &self.orders()[id.order], line, end })
+        });
+        found.collect()
     }
 
     /// The lines that end in `period` without a successor. A billing system may sell the next term as a new order, which

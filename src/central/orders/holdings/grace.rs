@@ -1,7 +1,7 @@
 //! The grace period after each term. It is for a late payment, so an end that somebody has chosen is final, and a monthly
 //! term has less grace.
 
-use crate::book::{Book, Context, LineId};
+use crate::book::{Book, LineId};
 use crate::day::Day;
 use crate::line::{Edit, End, OrderLine, TermKind};
 use documents::LicenseTerms;
@@ -46,7 +46,7 @@ fn losses(line: &OrderLine, previous: Option<&OrderLine>) -> Losses {
 }
 
 /// The lines of one item by their start, each with its losses.
-fn losses_of_item(mut lines: Vec<(LineId, &OrderLine)>) -> Vec<(LineId, &OrderLine, Losses)> {
+pub(crate) fn losses_of_item(mut lines: Vec<(LineId, &OrderLine)>) -> Vec<(LineId, &OrderLine, Losses)> {
     lines.sort_by_key(|(_, line)| line.start);
     let mut previous = None;
     let with_losses = lines.into_iter().map(|(id, line)| {
@@ -91,7 +91,8 @@ fn gains<'a>(lines: &[(LineId, &'a OrderLine)]) -> Vec<Gain<'a>> {
 struct Limits {
     /// No term that has ended by one of these times is usable after it.
     final_ends: BTreeSet<Millis>,
-    monthly_ends: BTreeSet<Millis>,
+    /// The start and the end of each monthly term.
+    months: Vec<(Millis, Millis)>,
     /// The end of its last term, while it is suspended.
     suspended: Option<Millis>,
     /// The losses for which the subscription has gained another license.
@@ -123,7 +124,7 @@ impl Limits {
             }
             match line.kind() {
                 TermKind::Trial => limits.final_ends.extend(line.ends()),
-                TermKind::Monthly => limits.monthly_ends.extend(line.ends()),
+                TermKind::Monthly => limits.months.extend(line.ends().map(|end| (line.start, end))),
                 TermKind::Regular => {}
             }
         }
@@ -135,10 +136,11 @@ impl Limits {
         limits
     }
 
-    /// A later term limits the earlier ones. Otherwise the month before a refund would give another month of grace.
+    /// A final end limits the earlier terms too. Otherwise the month before a refund would give another month of grace.
+    /// A monthly term does not, because more paid days must never make products stop earlier.
     fn end(&self, series: u64, end: Millis, has_default_grace: bool) -> Option<TermEnd> {
-        let monthly = if has_default_grace { self.monthly_ends.range(end..).next() } else { None };
-        let limits = [self.final_ends.range(end..).next().copied(), monthly.map(|end| end.plus(MONTHLY_GRACE))];
+        let month = self.months.iter().find(|(start, last)| has_default_grace && *start < end && end <= *last);
+        let limits = [self.final_ends.range(end..).next().copied(), month.map(|(_, end)| end.plus(MONTHLY_GRACE))];
         let grace_until = limits.into_iter().flatten().min();
         let is_suspended = self.suspended == Some(end);
         let known = TermEnd { series, end, grace_until, is_suspended, is_replaced: self.replaced.contains(&end) };
@@ -158,28 +160,6 @@ impl OrderLine {
 }
 
 impl Book {
-    /// Makes these losses of the item with the line at `item` final. Returns whether it has any.
-    pub(crate) fn make_final(&mut self, item: LineId, kinds: &[Loss], context: &Context) -> bool {
-        let mut chosen = Vec::new();
-        for (id, _, losses) in losses_of_item(self.series(self.line(item)).collect()) {
-            chosen.extend(losses.into_iter().filter(|(loss, _)| kinds.contains(loss)).map(|(_, at)| (id, at)));
-        }
-        for &(id, at) in &chosen {
-            self.edit(id, Edit::MakeFinal(at), context);
-        }
-        !chosen.is_empty()
-    }
-
-    /// Whether an item has a loss of this kind that is not final, on a line that has changed since `before`.
-    pub(crate) fn has_new_loss(&self, before: &Self, item: LineId, kind: Loss) -> bool {
-        losses_of_item(self.series(self.line(item)).collect()).into_iter().any(|(id, line, losses)| {
-            let old = before.find_line(id);
-            let known = old.map(|old| self::losses(old, None)).unwrap_or_default();
-            let is_new = |loss: &(Loss, Millis)| loss.0 == kind && !known.contains(loss) && !line.is_final(loss.1);
-            old != Some(line) && !line.is_trial() && losses.iter().any(is_new)
-        })
-    }
-
     /// The book in which a final reduction that waits for a renewal is part of the last term: the licenses that go end
     /// a millisecond before the others. A server can then tell the two apart, and only the others have a grace period.
     pub fn for_delivery(&self) -> Cow<'_, Self> {
@@ -189,9 +169,7 @@ impl Book {
             let Some((end, (_, left))) = line.ordered_end().zip(line.next_steps().last()) else { continue };
             if is_final && left < line.level(end) {
                 let from = Millis(end.0 - 1);
-                for edit in [Edit::Resize { from, quantity: left }, Edit::MakeFinal(from)] {
-                    book.to_mut().edit_silently(id, edit, from);
-                }
+                book.to_mut().edit_silently(id, Edit::Resize { from, quantity: left }, from);
             }
         }
         book
@@ -209,12 +187,8 @@ impl Book {
             subscriptions.entry(lines[0].0.order).or_default().push(lines);
         }
         let mut limits = BTreeMap::new();
-        for (first, items) in subscriptions {
-            // The lines of a single order have nothing to do with each other.
-            let mut all_gains = Vec::new();
-            if self.orders()[first].is_subscription() {
-                all_gains.extend(items.iter().flat_map(|lines| gains(lines)));
-            }
+        for items in subscriptions.into_values() {
+            let all_gains: Vec<_> = items.iter().flat_map(|lines| gains(lines)).collect();
             for lines in items {
                 let keys: BTreeSet<_> = lines.iter().map(|(_, line)| (line.tag.as_str(), line.series)).collect();
                 let own = Limits::of(lines, &all_gains, now);

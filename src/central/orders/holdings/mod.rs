@@ -8,5 +8,5 @@ mod limits;
 mod policy;
 
 pub use expiry::Unrenewed;
-pub(crate) use grace::{LONGEST_MONTH, Loss};
+pub(crate) use grace::{LONGEST_MONTH, losses_of_item};
 pub use limits::{ROOM, to_json};

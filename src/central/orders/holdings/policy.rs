@@ -1,13 +1,14 @@
 //! The rules that an order line has sold. While the line runs, they replace those of the catalog and of the customer's
 //! exceptions. A license has one policy at a time, so the newest sale decides between lines that set the same rule.
+//! Of several dates of maintenance, the latest one counts.
 
 use crate::book::{Book, Context};
 use crate::catalog::{Catalog, PolicyChange, Rule};
 use crate::line::{Edit, LineRules, OrderLine, Replacement, with_rule};
-use crate::refusal::{Result, refused};
+use crate::refusal::{Refusal, Result};
 use documents::{LicenseTerms, RefusalReason};
 use license::{Millis, OverUse, Policy};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// A longer term is no trial, even without a grace period.
 const LONGEST_TRIAL: u64 = 92 * Millis::DAY;
@@ -36,7 +37,15 @@ pub(super) fn policy_at<'a>(base: &Policy, lines: impl Iterator<Item = &'a Order
             }
         }
     }
+    let maintained = lines.iter().filter(|line| line.is_in_force(at) && sells_maintenance(line));
+    if let Some(latest) = maintained.map(|line| line.maintenance()).max_by_key(|day| (day.is_none(), *day)) {
+        policy.maintenance_until = latest.map(String::from);
+    }
     policy
+}
+
+fn sells_maintenance(line: &OrderLine) -> bool {
+    line.rules.as_ref().is_some_and(|rules| rules.named.contains(&Rule::Maintenance))
 }
 
 fn grace_end(base: &Policy, line: &OrderLine) -> Option<Millis> {
@@ -64,6 +73,11 @@ impl Book {
         (says_so(&policy) && !says_so(usual)) || (is_short && policy.grace() == 0 && usual.grace() > 0)
     }
 
+    /// Whether a line is a trial, by its kind or by the rules that it was sold with.
+    pub(crate) fn is_trial_term(&self, line: &OrderLine) -> bool {
+        line.is_trial() || self.is_trial(line, &self.base_policy(&line.tag))
+    }
+
     /// The moments after `now` at which the policy of a license changes, in order.
     pub fn rule_changes(&self, now: Millis) -> Vec<Millis> {
         let lines = self.orders().iter().flat_map(|order| &order.lines);
@@ -82,6 +96,7 @@ impl Book {
     /// already has that license with overage.
     pub(crate) fn with_seat_limit(&self, catalog: &Catalog, tag: &str, sold: PolicyChange, at: Millis) -> PolicyChange {
         match self.held.get(tag) {
+            _ if sold.lease_seconds.is_none() => sold,
             None => sold.for_new_license(&catalog.get(tag).map(|listed| listed.policy.clone()).unwrap_or_default()),
             // The limit of an earlier line would end with that line.
             Some(own) if self.policy(tag, at).over_use == OverUse::Refuse => sold.for_new_license(&own.policy),
@@ -89,8 +104,15 @@ impl Book {
         }
     }
 
-    /// The rules of a new line. They must not restrict what other lines have sold for the same days.
-    pub(crate) fn rules_for(&self, new: &OrderLine, sold: PolicyChange, now: Millis) -> Result<Option<Box<LineRules>>> {
+    /// The rules of a line. They must not restrict what other subscriptions than that with the order `first` have sold
+    /// for the same days.
+    pub(crate) fn rules_for(
+        &self,
+        new: &OrderLine,
+        sold: PolicyChange,
+        first: Option<usize>,
+        now: Millis,
+    ) -> Result<Option<Box<LineRules>>> {
         let named = sold.named();
         if named.is_empty() {
             return Ok(None);
@@ -98,18 +120,25 @@ impl Book {
         let tag = &new.tag;
         let from = new.start.max(now);
         let rules = LineRules { named, policy: sold.applied_to(self.policy(tag, from))? };
-        let others = self.lines(tag).filter(|(_, other)| !other.is_over(from));
-        let overlaps: BTreeSet<_> = others.map(|(_, other)| other.start.max(from)).filter(|at| new.runs(*at)).collect();
-        if overlaps
-            .into_iter()
-            .map(|at| self.policy(tag, at))
-            .any(|old| rules.applied_to(old.clone()).is_stricter_than(&old))
-        {
-            let message = format!(
-                "this policy would also restrict the earlier orders of {tag}; leave it out, sell another license, or \
-                 first change the policy for all with `licraft central entitle`"
-            );
-            return Err(refused(RefusalReason::InUse, message));
+        let others = self.lines(tag).filter(|(_, other)| !other.is_over(from) && new.runs(other.start.max(from)));
+        let mut overlaps = BTreeMap::<_, Vec<_>>::new();
+        for (id, other) in others {
+            overlaps.entry((other.start.max(from), sells_maintenance(other))).or_default().push(id);
+        }
+        for ((at, has_maintenance), ids) in overlaps {
+            let old = self.policy(tag, at);
+            let mut with = rules.applied_to(old.clone());
+            if has_maintenance {
+                with.maintenance_until.clone_from(&old.maintenance_until);
+            }
+            if with.is_stricter_than(&old) && ids.iter().any(|id| Some(self.first_order(id.order)) != first) {
+                let message = format!(
+                    "this policy would also restrict the earlier orders of {tag}; leave it out, sell another license, \
+                     or first change the policy for all with `licraft central entitle`"
+                );
+                let field = if with.maintenance_until == old.maintenance_until { "" } else { "maintenance" };
+                return Err(Refusal { reason: RefusalReason::InUse, message, field });
+            }
         }
         Ok(Some(rules.into()))
     }

@@ -1,9 +1,9 @@
-//! Every way to change a line. An edit does what it is told; the ways to sell decide which edits a request needs.
+//! Every way to change a line. An edit does what it is told; `subscription/decide.rs` chooses the edits.
 
 use super::{End, Expiry, OrderLine, Pause, TermKind};
 use crate::catalog::Rule;
 use crate::day::Day;
-use license::Millis;
+use license::{Millis, Policy};
 use std::collections::BTreeSet;
 
 /// A change of one line.
@@ -20,8 +20,6 @@ pub(crate) enum Edit<'a> {
     Pause,
     Resume,
     Replace(Replacement<'a>),
-    /// Takes the grace period from what the line loses at this moment.
-    MakeFinal(Millis),
 }
 
 /// How a line gets days back. New days are a new line, the renewal.
@@ -29,8 +27,6 @@ pub(crate) enum Edit<'a> {
 pub(crate) enum Extension {
     /// Withdraws the cancellation. If it has taken effect, the time since then stays without licenses.
     Reinstate,
-    /// Undoes a cancellation that has cost no day, as if it had never been made.
-    Reopen,
     /// Moves the expiry to this moment, unless it is later or the line is cancelled.
     Until(Millis),
 }
@@ -60,11 +56,10 @@ pub(crate) enum Replacement<'a> {
     Start(Millis),
     /// It also replaces a cancellation.
     LastDay(Day),
-    /// As [`Edit::Resize`], and no other license stays planned either.
-    Plans {
-        from: Millis,
-        quantity: u64,
-    },
+    /// Of a paid term.
+    Kind(TermKind),
+    /// As in this policy.
+    Maintenance(&'a Policy),
     /// A renewal has taken over what was planned for the time after this line.
     PlansByRenewal,
     /// The customer's policy takes the place of these rules.
@@ -79,8 +74,9 @@ impl OrderLine {
             Edit::Cut(cut) => self.cut(cut),
             Edit::Resize { from, quantity } => self.resize(from, quantity),
             Edit::Pause => {
-                if !self.is_suspended() {
-                    self.pauses.push(Pause { from: now, until: None });
+                match self.pauses.iter().find(|pause| pause.until.is_none()) {
+                    Some(pause) => _ = self.with_grace.remove(&pause.from),
+                    None => self.pauses.push(Pause { from: now, until: None }),
                 }
                 "suspended".into()
             }
@@ -93,10 +89,6 @@ impl OrderLine {
                 "resumed".into()
             }
             Edit::Replace(replacement) => self.replace(replacement),
-            Edit::MakeFinal(at) => {
-                self.make_final(at);
-                format!("what ends on {} has no grace period", at.day())
-            }
         }
     }
 
@@ -108,12 +100,9 @@ impl OrderLine {
             return format!("last day {}", end.last_day());
         }
         if let Some(cancelled) = self.cancelled_at() {
-            self.set_end(End::as_ordered(self.end.ordered()));
-            if matches!(extension, Extension::Reopen) {
-                self.final_losses.remove(&cancelled);
-            }
+            self.end = End::as_ordered(self.end.ordered());
+            self.with_grace.remove(&cancelled);
             if cancelled < now && !self.is_over(cancelled) {
-                debug_assert!(matches!(extension, Extension::Reinstate), "reopening must not give back past days");
                 self.pauses.push(Pause { from: cancelled, until: Some(now) });
             }
         }
@@ -123,16 +112,22 @@ impl OrderLine {
     fn cut(&mut self, cut: Cut) -> String {
         match cut {
             Cut::Cancel(at) => {
+                let at = self.cancelled_at().filter(|_| self.is_over(at)).unwrap_or(at);
+                self.with_grace.remove(&at);
                 if !self.is_over(at) {
-                    self.cancel(at);
+                    self.end = End::Cancelled { at, ordered: self.end.ordered() };
                 }
                 self.cancellation_in_words(at)
             }
             Cut::CancelAtEnd => {
                 if let End::Expires(expiry) = self.end {
-                    self.cancel(expiry.at);
+                    self.with_grace.remove(&expiry.at);
+                    self.end = End::Cancelled { at: expiry.at, ordered: Some(expiry) };
                 }
-                format!("cancelled after its last day, {}", self.ordered_end().unwrap_or_default().last_day())
+                format!(
+                    "cancelled after its last day, {}",
+                    self.ordered_end().map(Millis::last_day).unwrap_or_default()
+                )
             }
             Cut::Shorten(expiry) => {
                 self.shorten(expiry);
@@ -145,7 +140,7 @@ impl OrderLine {
             Cut::Withdraw => {
                 let at = self.cancelled_at().map_or(self.start, |cancelled| cancelled.min(self.start));
                 let ordered = self.end.ordered().map(|expiry| Expiry { kind: TermKind::Regular, ..expiry });
-                self.set_end(End::Withdrawn { at, ordered });
+                self.end = End::Withdrawn { at, ordered };
                 "withdrawn".into()
             }
         }
@@ -161,7 +156,7 @@ impl OrderLine {
             what += &format!(", not {planned} from {}", at.day());
         }
         self.changes.retain(|(at, _)| *at < from);
-        self.final_losses.retain(|at| *at < from || Some(*at) == self.end.cancelled_at());
+        self.with_grace.retain(|at| *at < from || Some(*at) == self.end.cancelled_at());
         if from == self.start {
             self.quantity = quantity;
         } else if self.planned_level(from) != quantity {
@@ -177,7 +172,7 @@ impl OrderLine {
                 if self.tag != tag {
                     // The line stays in its item, but its rules were those of the old license.
                     self.first_tag.get_or_insert(std::mem::replace(&mut self.tag, tag.to_owned()));
-                    self.rules = None;
+                    self.drop_rules();
                 }
                 format!("changes to {tag}")
             }
@@ -186,18 +181,31 @@ impl OrderLine {
                 format!("changes to {tag} if it is renewed")
             }
             Replacement::Start(start) => {
+                self.quantity = self.planned_level(start);
+                self.changes.retain(|(from, _)| *from > start);
                 self.start = start;
                 format!("first day {}", start.day())
             }
             Replacement::LastDay(day) => {
                 let old = self.end.ordered().unwrap_or(Expiry::new(day.end(), TermKind::Regular));
-                self.set_end(End::Expires(Expiry { at: day.end(), ..old }));
+                self.end = End::Expires(Expiry { at: day.end(), ..old });
                 self.changes.retain(|(from, _)| *from < day.end());
                 format!("last day {day}")
             }
-            Replacement::Plans { from, quantity } => {
-                self.next_tag = None;
-                self.resize(from, quantity)
+            Replacement::Kind(kind) => {
+                if let End::Expires(expiry) | End::Cancelled { ordered: Some(expiry), .. } = &mut self.end
+                    && expiry.kind != TermKind::Trial
+                {
+                    expiry.kind = kind;
+                }
+                "another billing period".into()
+            }
+            Replacement::Maintenance(policy) => {
+                let rules = self.rules.get_or_insert_default();
+                rules.named.insert(Rule::Maintenance);
+                rules.policy.maintenance_until.clone_from(&policy.maintenance_until);
+                let until = policy.maintenance_until.as_ref();
+                until.map_or_else(|| "maintenance without an end".into(), |day| format!("maintenance until {day}"))
             }
             Replacement::PlansByRenewal => {
                 self.drop_next_plans();
@@ -211,16 +219,10 @@ impl OrderLine {
         }
     }
 
-    /// A new cancellation has a grace period, whatever was final at that moment before.
-    fn cancel(&mut self, at: Millis) {
-        self.final_losses.remove(&at);
-        self.set_end(End::Cancelled { at, is_final: false, ordered: self.end.ordered() });
-    }
-
     fn shorten(&mut self, expiry: Expiry) {
         // A subscription keeps its first term, even if it was never paid. Its grace period counts from that term.
         self.start = self.start.min(Millis(expiry.at.0 - 1));
-        self.set_end(End::Expires(expiry));
+        self.end = End::Expires(expiry);
         self.drop_next_plans();
     }
 
@@ -228,23 +230,5 @@ impl OrderLine {
         let end = self.ordered_end();
         self.changes.retain(|(from, _)| end.is_none_or(|end| *from < end));
         self.next_tag = None;
-    }
-
-    pub(super) fn make_final(&mut self, at: Millis) {
-        match &mut self.end {
-            End::Cancelled { at: cancelled, is_final, .. } if *cancelled == at => *is_final = true,
-            _ => _ = self.final_losses.insert(at),
-        }
-    }
-
-    /// All that a line loses at one moment is final together. So a reduction that falls on a final cancellation stays
-    /// final without it, and a cancellation that falls on a final reduction becomes final.
-    pub(super) fn set_end(&mut self, end: End) {
-        if let End::Cancelled { at, is_final: true, .. } = std::mem::replace(&mut self.end, end) {
-            self.final_losses.insert(at);
-        }
-        if let End::Cancelled { at, is_final, .. } = &mut self.end {
-            *is_final |= self.final_losses.remove(at);
-        }
     }
 }

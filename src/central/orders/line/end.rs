@@ -1,6 +1,7 @@
 //! How a term ends.
 
 use crate::length::Anniversary;
+use crate::subscription::BillingPeriod;
 use license::Millis;
 
 /// How the term of a line ends. A suspension is no end: it can be lifted, and the term keeps its days.
@@ -13,8 +14,6 @@ pub enum End {
     /// Somebody has chosen to end the term at `at`. If that is not after its start, the term never takes effect.
     Cancelled {
         at: Millis,
-        /// No grace period follows, not even that of an earlier term.
-        is_final: bool,
         /// The end that applies again if the cancellation is withdrawn. `None`: perpetual.
         ordered: Option<Expiry>,
     },
@@ -33,7 +32,7 @@ pub struct Expiry {
     pub(crate) anniversary: Option<Anniversary>,
 }
 
-/// What a term is, as far as that decides its grace period. Only a whole state makes a trial or a monthly term.
+/// What a term is, as far as that decides its grace period.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TermKind {
     /// It has no grace period.
@@ -41,6 +40,13 @@ pub enum TermKind {
     /// It has a shorter grace period, unless the policy sets one.
     Monthly,
     Regular,
+}
+
+impl TermKind {
+    /// That of a paid term. Without a billing period, it has the longer grace period.
+    pub(crate) const fn of(period: Option<BillingPeriod>) -> Self {
+        if matches!(period, Some(BillingPeriod::Monthly)) { Self::Monthly } else { Self::Regular }
+    }
 }
 
 impl Expiry {

@@ -10,6 +10,8 @@ pub(crate) use edit::{Cut, Edit, Extension, Replacement};
 pub use end::{End, Expiry, TermKind};
 pub(crate) use rules::{LineRules, with_rule};
 
+use crate::catalog::Rule;
+use crate::day::Day;
 use documents::{BillingKind, TermTerms};
 use license::Millis;
 use serde::{Deserialize, Serialize};
@@ -35,8 +37,8 @@ pub struct OrderLine {
     /// The license that the next renewal sells instead.
     next_tag: Option<String>,
     pauses: Vec<Pause>,
-    /// No grace period follows a reduction or a suspension at one of these moments.
-    final_losses: BTreeSet<Millis>,
+    /// A cancellation, reduction or suspension is final, unless the line was converted with its moment here.
+    pub(crate) with_grace: BTreeSet<Millis>,
 }
 
 /// A time in which a line gives nothing.
@@ -62,32 +64,25 @@ impl OrderLine {
             changes: Vec::new(),
             next_tag: None,
             pauses: Vec::new(),
-            final_losses: BTreeSet::new(),
+            with_grace: BTreeSet::new(),
         }
     }
 
     /// The same line with another end. `None`: perpetual.
     pub(crate) fn expiring(mut self, expiry: Option<Expiry>) -> Self {
-        self.set_end(End::as_ordered(expiry));
-        self
-    }
-
-    /// The same line, with the cancellation of the term before it.
-    pub(crate) fn inheriting_cancellation(mut self, at: Millis) -> Self {
-        self.set_end(End::Cancelled { at, is_final: false, ordered: self.end.ordered() });
+        self.end = End::as_ordered(expiry);
         self
     }
 
     /// A copy that starts at `start` and has `end`, with the quantities and pauses that are planned from then on.
     pub(crate) fn continued(&self, start: Millis, end: End) -> Self {
-        let mut line = Self { start, quantity: self.planned_level(start), ..self.clone() };
-        line.set_end(end);
+        let mut line = Self { start, end, quantity: self.planned_level(start), ..self.clone() };
         line.changes.retain(|(from, _)| *from > start);
         line.pauses.retain(|pause| pause.until.is_none_or(|until| until > start));
-        line.final_losses.retain(|at| *at >= start);
+        line.with_grace.retain(|at| *at >= start || line.pauses.iter().any(|pause| pause.from == *at));
         // A reduction that was planned for the time before takes effect at the start.
-        if self.next_steps().any(|(from, _)| from <= start && self.is_final(from)) {
-            line.make_final(start);
+        if self.next_steps().any(|(from, _)| from <= start && !self.is_final(from)) {
+            line.with_grace.insert(start);
         }
         line
     }
@@ -136,10 +131,21 @@ impl OrderLine {
 
     /// Whether no grace period follows what the line loses at `at`.
     pub(crate) fn is_final(&self, at: Millis) -> bool {
-        match self.end {
-            End::Cancelled { at: cancelled, is_final, .. } if cancelled == at => is_final,
-            _ => self.final_losses.contains(&at),
-        }
+        !self.with_grace.contains(&at)
+    }
+
+    /// The last day of the maintenance that it has sold.
+    pub(crate) fn maintenance(&self) -> Option<Day> {
+        let rules = self.rules.as_ref().filter(|rules| rules.named.contains(&Rule::Maintenance))?;
+        rules.policy.maintenance_until.as_ref()?.parse().ok()
+    }
+
+    /// The rules of a trial or of another license go. Maintenance stays, because it belongs to the subscription.
+    pub(crate) fn drop_rules(&mut self) {
+        self.rules.take_if(|rules| {
+            rules.named.retain(|rule| *rule == Rule::Maintenance);
+            rules.named.is_empty()
+        });
     }
 
     pub(crate) fn next_tag(&self) -> Option<&str> {

@@ -6,7 +6,7 @@ use license::Policy;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct LineRules {
     /// Only these parts of `policy` count.
     pub named: BTreeSet<Rule>,

@@ -27,9 +27,8 @@ pub(super) struct StoredLine {
     first_tag: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     next_tag: Option<String>,
-    /// The moments of final losses, including a final cancellation.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    final_ends: BTreeSet<Millis>,
+    with_grace: BTreeSet<Millis>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     kind: Option<StoredKind>,
 }
@@ -54,9 +53,9 @@ impl From<StoredLine> for OrderLine {
             (None, _) => End::as_ordered(ordered),
             // Release 0.6.0 left this kind on a line that took effect after all.
             (Some(at), Some(StoredKind::Withdrawn)) if at <= stored.start => End::Withdrawn { at, ordered },
-            (Some(at), _) => End::Cancelled { at, is_final: false, ordered },
+            (Some(at), _) => End::Cancelled { at, ordered },
         };
-        let mut line = Self {
+        Self {
             tag: stored.tag,
             series: stored.series,
             billing: stored.billing,
@@ -68,12 +67,8 @@ impl From<StoredLine> for OrderLine {
             changes: stored.changes,
             next_tag: stored.next_tag,
             pauses: stored.pauses,
-            final_losses: BTreeSet::new(),
-        };
-        for at in stored.final_ends {
-            line.make_final(at);
+            with_grace: stored.with_grace,
         }
-        line
     }
 }
 
@@ -86,10 +81,6 @@ impl From<OrderLine> for StoredLine {
             (_, TermKind::Regular) => None,
         };
         let ordered = line.end.ordered();
-        let mut final_ends = line.final_losses;
-        if let End::Cancelled { at, is_final: true, .. } = line.end {
-            final_ends.insert(at);
-        }
         Self {
             tag: line.tag,
             series: line.series,
@@ -104,7 +95,7 @@ impl From<OrderLine> for StoredLine {
             pauses: line.pauses,
             first_tag: line.first_tag,
             next_tag: line.next_tag,
-            final_ends,
+            with_grace: line.with_grace,
             kind,
         }
     }

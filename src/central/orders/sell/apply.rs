@@ -1,86 +1,69 @@
 //! Carries out a booking in its book.
 
 use super::OrderAction;
-use crate::book::{Book, Context, LineId};
+use crate::book::{Book, Context};
 use crate::catalog::Catalog;
-use crate::holdings::Loss;
 use crate::refusal::{Result, invalid};
-use crate::subscription::SubscriptionAction;
 
 /// The result of a booking.
 pub struct Booked {
     /// The index of the order that it has made or changed.
     pub order: usize,
     pub warnings: Vec<String>,
-    /// A line for people about the grace period of what ends.
-    pub about_grace: Option<String>,
+    /// See [`Quote::ends_paid_licenses`](crate::Quote::ends_paid_licenses).
+    pub ends_paid_licenses: bool,
+}
+
+impl Booked {
+    pub(crate) const fn of(order: usize) -> Self {
+        Self { order, warnings: Vec::new(), ends_paid_licenses: false }
+    }
 }
 
 impl Book {
-    /// `named` is the index of the order that `action` names, if that exists. `is_final` takes the grace period from
-    /// what a cancellation or a change takes away.
+    /// `named` is the index of the order that `action` names, if that exists.
     pub fn book(
         &mut self,
         action: &OrderAction,
         named: Option<usize>,
-        is_final: bool,
         catalog: &mut Catalog,
         context: &mut Context,
     ) -> Result<Booked> {
         let before = self.clone();
-        let mut warnings = self.subscription_warnings(action, named, context.now);
-        let order = match (action, named) {
+        let mut booked = match (action, named) {
             (OrderAction::Add(sale), _) => {
-                warnings.extend(sale.lines.iter().flat_map(|new| new.policy.warnings()));
-                self.sell(catalog, sale.lines.clone(), context)?
+                let order = self.sell(catalog, sale.lines.clone(), sale.billing_period, context)?;
+                Booked {
+                    warnings: sale.lines.iter().flat_map(|new| new.policy.warnings()).collect(),
+                    ..Booked::of(order)
+                }
             }
             (OrderAction::Set(id, state), _) => {
                 let first = named.unwrap_or_else(|| self.open_subscription(id, context));
-                warnings = self.set_subscription(first, state, catalog, context)?;
-                first
-            }
-            (OrderAction::Renew(_, renewal), Some(order)) => self.renew(order, renewal, context)?,
-            (OrderAction::Change(_, request), Some(order)) => self.change(order, request, context)?,
-            (OrderAction::Cancel(_, request), Some(order)) => self.cancel(order, request, context)?,
-            (OrderAction::Subscription(_, action), Some(first)) => {
-                warnings = self.update_subscription(first, action, catalog, context)?;
-                first
+                self.update(first, catalog, context, |update| update.set(state))?
             }
             (_, None) => return Err(invalid("order", "this request needs an existing order")),
+            (OrderAction::Subscription(_, action), Some(first)) => {
+                self.update(first, catalog, context, |update| update.act(action))?
+            }
+            (OrderAction::Renew(_, request), Some(order)) => {
+                self.update(order, catalog, context, |update| update.renew_order(order, request))?
+            }
+            (OrderAction::Change(_, request), Some(order)) => {
+                self.update(order, catalog, context, |update| update.change_order(order, request))?
+            }
+            (OrderAction::Cancel(_, request), Some(order)) => {
+                self.update(order, catalog, context, |update| update.cancel_order(order, request))?
+            }
         };
-        let about_grace = self.settle_grace(&before, (action, order), is_final, context)?;
-        warnings.extend(self.rule_warnings(&before, catalog));
-        Ok(Booked { order, warnings, about_grace })
+        booked.warnings.extend(self.rule_warnings(&before, catalog));
+        Ok(booked)
     }
 
-    /// Makes what a cancellation or a change takes away final. Otherwise returns a line that names this option, if a
-    /// grace period follows.
-    fn settle_grace(
-        &mut self,
-        before: &Self,
-        (action, order): (&OrderAction, usize),
-        is_final: bool,
-        context: &Context,
-    ) -> Result<Option<String>> {
-        let (loss, line) = match action {
-            OrderAction::Cancel(_, request) => (Loss::Cancellation, request.line),
-            OrderAction::Change(_, request) => (Loss::Reduction, request.line),
-            OrderAction::Subscription(_, SubscriptionAction::Cancel(request)) => {
-                (Loss::Cancellation, request.event.line)
-            }
-            OrderAction::Subscription(_, SubscriptionAction::Change(request)) => (Loss::Reduction, request.event.line),
-            _ if is_final => return Err(invalid("final", "only a cancellation or a change can be final")),
-            _ => return Ok(None),
-        };
-        let items = self.chosen(order, line)?;
-        if is_final {
-            let losing = items.into_iter().filter(|item| self.make_final(*item, &[loss], context)).count();
-            return Ok((losing == 0).then(|| "Nothing is taken away, so nothing is final.".into()));
-        }
-        let has_grace = |item: &LineId| self.policy(&self.line(*item).tag, context.now).grace() > 0;
-        let is_open = items.into_iter().filter(has_grace).any(|item| self.has_new_loss(before, item, loss));
-        let text = "Products keep what ends for its grace period. For a final end, with no grace period, use --final (REST: \
-                    ?final=true).";
-        Ok(is_open.then(|| text.to_owned()))
+    /// Adds the first order of a subscription, still without lines, and returns its index.
+    fn open_subscription(&mut self, id: &str, context: &mut Context) -> usize {
+        let first = self.add_empty(format!("starts the subscription {id}"), context);
+        self.name_order(first, id);
+        first
     }
 }

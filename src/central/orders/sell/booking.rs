@@ -22,9 +22,21 @@ pub struct BookingOptions {
     pub quote: Option<String>,
     /// For a request that a restore has lost: the day on which it was first made.
     pub ordered_on: Option<Day>,
-    /// For a cancellation or a change: no grace period follows what ends.
+    /// It has no effect, because each cancellation and reduction is final.
     #[serde(rename = "final", skip_serializing_if = "std::ops::Not::not")]
     pub is_final: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub shown: Option<Shown>,
+}
+
+/// What the user of a form knew about the subscription. A booking is refused if that is no longer true.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Shown {
+    /// It does not exist yet.
+    New,
+    /// See [`Book::history_of`](crate::Book::history_of).
+    History(usize),
 }
 
 /// What a [`Booking`] does. The text of a variant names an order, by its id or its reference.
@@ -73,18 +85,18 @@ impl OrderAction {
         }
     }
 
-    /// Its action in the audit log, and the kind of its event.
-    pub const fn names(&self) -> (&'static str, &'static str) {
+    /// Its action in the audit log.
+    pub const fn name(&self) -> &'static str {
         use SubscriptionAction as S;
         match self {
-            Self::Add(_) => ("order-add", "order-added"),
-            Self::Renew(..) | Self::Subscription(_, S::Renew(_)) => ("order-renew", "order-renewed"),
-            Self::Set(..) => ("subscription-set", "subscription-changed"),
-            Self::Change(..) | Self::Subscription(_, S::Change(_)) => ("order-change", "order-changed"),
-            Self::Cancel(..) | Self::Subscription(_, S::Cancel(_)) => ("order-cancel", "order-cancelled"),
-            Self::Subscription(_, S::Reactivate(_)) => ("order-reactivate", "order-reactivated"),
-            Self::Subscription(_, S::Suspend(_)) => ("order-suspend", "order-suspended"),
-            Self::Subscription(_, S::Resume(_)) => ("order-resume", "order-resumed"),
+            Self::Add(_) => "order-add",
+            Self::Renew(..) | Self::Subscription(_, S::Renew(_)) => "order-renew",
+            Self::Set(..) => "subscription-set",
+            Self::Change(..) | Self::Subscription(_, S::Change(_)) => "order-change",
+            Self::Cancel(..) | Self::Subscription(_, S::Cancel(_)) => "order-cancel",
+            Self::Subscription(_, S::Reactivate(_)) => "order-reactivate",
+            Self::Subscription(_, S::Suspend(_)) => "order-suspend",
+            Self::Subscription(_, S::Resume(_)) => "order-resume",
         }
     }
 

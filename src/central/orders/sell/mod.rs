@@ -1,21 +1,19 @@
-//! The requests that sell, and how single orders and `entitle` carry them out.
+//! The requests that sell, and how they reach a subscription.
 
+mod add;
 mod apply;
-mod beside;
 mod booking;
 mod conversions;
 mod entitle;
-mod renew;
 mod replay;
 mod request;
-mod single;
 mod start;
 
+pub(crate) use add::check_line;
+pub use add::{check_perpetual, check_purchase, check_term};
 pub use apply::Booked;
-pub use booking::{Booking, BookingOptions, OrderAction};
+pub use booking::{Booking, BookingOptions, OrderAction, Shown};
 pub use request::{
     AddOrder, CancelOrder, ChangeOrder, FindOrders, NewLine, RenewOrder, RenewalRules, SetLicense, SetPolicy,
     tag_and_quantity,
 };
-pub(crate) use single::check_line;
-pub use single::{check_purchase, check_term};

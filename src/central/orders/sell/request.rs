@@ -3,12 +3,13 @@
 use crate::catalog::PolicyChange;
 use crate::day::Day;
 use crate::moment;
+use crate::subscription::BillingPeriod;
 use documents::BillingKind;
 use license::Millis;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// A new order.
+/// The first order of a new subscription.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct AddOrder {
@@ -18,9 +19,11 @@ pub struct AddOrder {
     pub virtual_account_id: Option<u64>,
     pub reference: Option<String>,
     pub lines: Vec<NewLine>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub billing_period: Option<BillingPeriod>,
 }
 
-/// A line of a new order. Without a last day or a length, it is perpetual.
+/// A line of a new order. It needs a last day, a length, or `perpetual`.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct NewLine {
@@ -29,7 +32,6 @@ pub struct NewLine {
     /// `None`: now.
     #[serde(default, deserialize_with = "moment::first_day")]
     pub first_day: Option<Day>,
-    /// Without it and without a length, the line is perpetual.
     #[serde(default, deserialize_with = "moment::last_day")]
     pub last_day: Option<Day>,
     /// The length of the term. The first day counts.
@@ -46,6 +48,12 @@ pub struct NewLine {
     pub policy: PolicyChange,
     pub months: Option<u64>,
     pub years: Option<u64>,
+    /// The licenses never expire.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub perpetual: bool,
+    /// No grace period follows, and a paid state replaces it at once.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub trial: bool,
 }
 
 /// Reads a line as people write it.
@@ -62,7 +70,7 @@ pub fn tag_and_quantity(text: &str) -> Result<(String, u64), String> {
 #[serde(deny_unknown_fields)]
 pub struct RenewOrder {
     pub reference: Option<String>,
-    /// Lines are numbered from 1. `None`: all that have a last day and are not cancelled.
+    /// Lines are numbered from 1. `None`: all that have a last day.
     pub line: Option<u64>,
     /// Either this or a length is needed.
     #[serde(default, deserialize_with = "moment::last_day")]
@@ -77,6 +85,9 @@ pub struct RenewOrder {
     pub years: Option<u64>,
     /// By default, a renewal keeps the rules of its order, unless it turns a trial into a longer term.
     pub rules: Option<RenewalRules>,
+    /// By default, it stays as it is.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub billing_period: Option<BillingPeriod>,
 }
 
 /// Which rules a renewal has.
@@ -164,6 +175,9 @@ pub struct SetLicense {
     pub covered_by: Option<Vec<String>>,
     #[serde(default)]
     pub policy: PolicyChange,
+    /// Needed to add a term without an end.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub perpetual: bool,
 }
 
 /// Changes only the policy of a license.

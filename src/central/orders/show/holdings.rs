@@ -28,16 +28,6 @@ pub struct Holding {
     pub products_stop: Option<Day>,
 }
 
-impl Holding {
-    pub fn stop_in_words(&self, now: Millis) -> Option<String> {
-        let (tag, day) = (&self.tag, self.products_stop?);
-        Some(match day > Day::of(now) {
-            true => format!("As it stands, products stop using {tag} on {day} (UTC)."),
-            false => format!("Products stop using {tag} as soon as the customer's server has synchronized."),
-        })
-    }
-}
-
 impl fmt::Display for Holding {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} of {} ({}) today", self.today, self.tag, self.name)?;
@@ -63,6 +53,21 @@ pub struct OrderReply {
     pub renewals: Vec<OrderRow>,
     /// What the request has changed, or would change.
     pub quote: Option<Quote>,
+}
+
+impl OrderReply {
+    /// When products stop, as sentences. A license that they lost before the request is left out.
+    #[must_use]
+    pub fn stops_in_words(&self, now: Millis) -> Vec<String> {
+        let is_affected =
+            |tag: &str| self.quote.iter().flat_map(|quote| &quote.effects).any(|effect| effect.tag == tag);
+        let stops = self.holdings.iter().filter_map(|Holding { tag, products_stop, .. }| match (*products_stop)? {
+            day if day > Day::of(now) => Some(format!("As it stands, products stop using {tag} on {day} (UTC).")),
+            _ => is_affected(tag)
+                .then(|| format!("Products stop using {tag} as soon as the customer's server has synchronized.")),
+        });
+        stops.collect()
+    }
 }
 
 impl Book {

@@ -1,6 +1,6 @@
 //! What a request changes for the customer. A confirmation shows it, and then books exactly that.
 
-use crate::book::Book;
+use crate::book::{Book, LineId};
 use crate::catalog::Catalog;
 use crate::day::Day;
 use crate::fingerprint::fingerprint;
@@ -19,6 +19,9 @@ pub struct Quote {
     pub id: String,
     pub effects: Vec<Effect>,
     pub warnings: Vec<String>,
+    /// A whole state leaves out a license that is paid for, or lets a perpetual one expire. A person should confirm that.
+    #[serde(default)]
+    pub ends_paid_licenses: bool,
 }
 
 /// What the customer has of one license by all orders, on a day on which the order starts, changes or ends.
@@ -55,8 +58,8 @@ impl Book {
                 let edges = version.steps().map(|(at, _)| at).chain([now, version.start]).chain(version.ends());
                 moments.extend(edges.map(|at| (&version.tag, at.max(now))));
             }
-            let gap = self.gaps(line, now).first().map(|gap| {
-                let [first, last] = [gap.start.day(), gap.end.last_day()];
+            let gap = self.gaps(line, now).first().and_then(|gap| gap.start.zip(gap.end)).map(|(start, end)| {
+                let [first, last] = [start.day(), end.last_day()];
                 format!(
                     "The subscription to {} has a gap from {first} to {last}. A renewal with these days closes it.",
                     line.tag
@@ -64,7 +67,7 @@ impl Book {
             });
             warnings.extend(gap);
             if old.is_none() {
-                warnings.extend(before.sale_warnings(line, now));
+                warnings.extend(before.sale_warnings(line, self.first_order(id.order), now));
             }
         }
         let effect = |(tag, at): (&String, Millis)| Effect {
@@ -94,7 +97,7 @@ impl Book {
         let lines: Vec<_> = changed.map(|(_, order)| order.row(now).lines).collect();
         // Usage changes with each synchronization. That needs a new confirmation only if it adds a warning.
         let shown = fingerprint(&(self.owner.virtual_account_id, lines, &effects, warnings.len()));
-        Quote { id: hex::encode(&shown.0[..16]), effects, warnings }
+        Quote { id: hex::encode(&shown.0[..16]), effects, warnings, ends_paid_licenses: false }
     }
 
     /// Says where the rules of the orders that are new since `before` are not those of the catalog.
@@ -130,7 +133,8 @@ impl Book {
         warnings
     }
 
-    fn sale_warnings(&self, new: &OrderLine, now: Millis) -> impl Iterator<Item = String> {
+    /// `first` is the first order of the subscription that gets the `new` line.
+    fn sale_warnings(&self, new: &OrderLine, first: usize, now: Millis) -> impl Iterator<Item = String> {
         let tag = &new.tag;
         let is_renewal = self.series(new).next().is_some();
         let past = match new.ordered_end() {
@@ -140,24 +144,19 @@ impl Book {
             }
             _ => None,
         };
-        let subscribes = self.lines(tag).last().is_some_and(|(_, line)| line.ordered_end().is_some());
-        let perpetual = (new.ordered_end().is_none() && subscribes && !is_renewal)
-            .then(|| format!("This line of {tag} is perpetual, but the last order of it had a term."));
-        let is_first = |line: &OrderLine| {
-            self.lines(tag).all(|(_, other)| other.series != line.series || other.start >= line.start)
+        // The subscriptions that have run side by side so far are no news at a renewal.
+        let from = new.start.max(now);
+        let adds_to = |(id, other): &(LineId, &OrderLine)| {
+            let is_known = is_renewal && (other.start != new.start || self.item_of(*id) != *id);
+            !is_known && !other.is_over(from) && new.runs(other.start.max(from)) && self.first_order(id.order) != first
         };
-        let twin = self
-            .lines(tag)
-            .find(|(_, line)| is_renewal && line.start == new.start && !line.is_void() && is_first(line));
-        let twice = twin.map(|(id, _)| {
-            format!(
-                "Order {} already sells {tag} from {}. This renewal adds to it.",
-                self.orders()[id.order].id(),
-                new.start.day()
-            )
+        let twice = self.lines(tag).find(adds_to).map(|(id, other)| {
+            let name = self.orders()[self.first_order(id.order)].name();
+            let quantity = other.level(from);
+            format!("Subscription {name} already has {quantity} of {tag}, and the customer gets both.")
         });
         let suspended = new.is_suspended().then(|| format!("{tag} stays suspended until you resume the subscription."));
-        past.into_iter().chain(perpetual).chain(twice).chain(suspended)
+        past.into_iter().chain(twice).chain(suspended)
     }
 }
 

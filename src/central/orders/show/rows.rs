@@ -3,6 +3,7 @@
 use crate::day::Day;
 use crate::line::OrderLine;
 use crate::order::{OrderEvent, OrderRecord};
+use crate::subscription::BillingPeriod;
 use documents::BillingKind;
 use license::Millis;
 use schemars::JsonSchema;
@@ -22,6 +23,9 @@ pub struct OrderRow {
     /// The ids stay the same when an account is renamed.
     pub smart_account_id: Option<u64>,
     pub virtual_account_id: Option<u64>,
+    /// Only in the first order of a subscription, if it was stated.
+    #[serde(default)]
+    pub billing_period: Option<BillingPeriod>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
@@ -44,12 +48,15 @@ pub struct LineRow {
     /// The rules that this line has sold, in words.
     #[serde(default)]
     pub rules: Vec<String>,
-    /// It was set with the status `trial`.
+    /// It was sold as a trial.
     #[serde(default)]
     pub trial: bool,
     /// No grace period follows its last day.
     #[serde(default)]
     pub final_end: bool,
+    /// The last day of the maintenance that this line has sold.
+    #[serde(default)]
+    pub maintenance_until: Option<Day>,
 }
 
 /// Where a line or a subscription stands today.
@@ -158,6 +165,7 @@ impl OrderRecord {
                 .chain(line.next_tag().map(|tag| format!("renews as {tag}")))
                 .collect(),
             trial: line.is_trial(),
+            maintenance_until: line.maintenance(),
             final_end: line.is_trial() || line.cancelled_at().is_some_and(|at| line.is_final(at)),
             cancelled_from: line.cancelled_at().map(Day::of),
             planned: line.steps().filter(|(from, _)| *from > now).chain(line.next_steps()).map(Into::into).collect(),
@@ -171,6 +179,7 @@ impl OrderRecord {
             history: self.history.clone(),
             smart_account_id: Some(self.smart_account_id),
             virtual_account_id: Some(self.virtual_account_id),
+            billing_period: self.billing_period,
         }
     }
 }

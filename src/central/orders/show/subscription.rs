@@ -4,8 +4,8 @@ use super::{Holding, LineRow, LineStatus, OrderReply, OrderRow, Quote};
 use crate::book::Book;
 use crate::day::Day;
 use crate::line::OrderLine;
-use crate::order::OrderRecord;
-use crate::subscription::SubscriptionItem;
+use crate::order::{OrderEvent, OrderRecord};
+use crate::subscription::{BillingPeriod, SubscriptionItem};
 use license::Millis;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -26,6 +26,12 @@ pub struct Subscription {
     pub cancelled: bool,
     /// Whether its last term is a trial.
     pub trial: bool,
+    /// The day on which its first term starts. `None`: no term takes effect.
+    pub first_day: Option<Day>,
+    /// The latest date of maintenance that its last terms have sold.
+    pub maintenance_until: Option<Day>,
+    /// `None`: it was never stated.
+    pub billing_period: Option<BillingPeriod>,
     /// Oldest first.
     pub orders: Vec<OrderRow>,
     pub holdings: Vec<Holding>,
@@ -66,6 +72,15 @@ pub struct SubscriptionRow {
     pub cancelled: bool,
     /// Whether its last term is a trial.
     pub trial: bool,
+    /// The day on which its first term starts. `None`: no term takes effect.
+    #[serde(default)]
+    pub first_day: Option<Day>,
+    /// The latest date of maintenance that its last terms have sold.
+    #[serde(default)]
+    pub maintenance_until: Option<Day>,
+    /// `None`: it was never stated.
+    #[serde(default)]
+    pub billing_period: Option<BillingPeriod>,
 }
 
 impl SubscriptionRow {
@@ -82,6 +97,8 @@ struct Standing {
     last_day: Option<Day>,
     cancelled: bool,
     trial: bool,
+    first_day: Option<Day>,
+    maintenance_until: Option<Day>,
 }
 
 impl Standing {
@@ -100,7 +117,14 @@ impl Standing {
             None if cancelled || is_refunded => LineStatus::Cancelled,
             None => LineStatus::Ended,
         };
-        Self { status, last_day, cancelled, trial: last.last().is_some_and(|line| line.trial) }
+        Self {
+            status,
+            last_day,
+            cancelled,
+            trial: last.last().is_some_and(|line| line.trial),
+            first_day: lines.iter().map(|line| line.first_day).min(),
+            maintenance_until: last.iter().filter_map(|line| line.maintenance_until).max(),
+        }
     }
 }
 
@@ -110,7 +134,7 @@ fn last_items(orders: &[OrderRow], last_day: Option<Day>, is_cancelled: bool) ->
     let last = lines.filter(|line| line.last_day == last_day && !line.is_void());
     let kept = last.filter(|line| is_cancelled || line.cancelled_from.is_none());
     let quantity = |line: &LineRow| line.planned.last().map_or(line.quantity, |step| step.quantity);
-    kept.map(|line| SubscriptionItem { tag: line.tag.clone(), quantity: quantity(line) }).collect()
+    kept.map(|line| SubscriptionItem { tag: line.tag.clone(), quantity: quantity(line), paid_until: None }).collect()
 }
 
 /// The items of today, and those of the last day if they differ. A state with the latter would apply them at once.
@@ -122,8 +146,9 @@ fn present_and_later_items(
     let last = last_items(orders, last_day, is_cancelled);
     let lines = orders.iter().flat_map(|order| &order.lines);
     let running = lines.filter(|line| LineStatus::of_row(line) == LineStatus::Active);
-    let present: Vec<_> =
-        running.map(|line| SubscriptionItem { tag: line.tag.clone(), quantity: line.quantity }).collect();
+    let present: Vec<_> = running
+        .map(|line| SubscriptionItem { tag: line.tag.clone(), quantity: line.quantity, paid_until: None })
+        .collect();
     if present.is_empty() || totals(&present) == totals(&last) { (last, None) } else { (present, Some(last)) }
 }
 
@@ -139,9 +164,25 @@ impl From<OrderReply> for Subscription {
     fn from(OrderReply { order, holdings, repeated, done, renewals, quote }: OrderReply) -> Self {
         let id = order.id.clone();
         let reference = order.reference.clone();
+        let billing_period = order.billing_period;
         let orders: Vec<_> = [order].into_iter().chain(renewals).collect();
-        let Standing { status, last_day, cancelled, trial } = Standing::of(&orders);
-        Self { id, reference, status, last_day, cancelled, trial, orders, holdings, repeated, done, quote }
+        let Standing { status, last_day, cancelled, trial, first_day, maintenance_until } = Standing::of(&orders);
+        Self {
+            id,
+            reference,
+            status,
+            last_day,
+            cancelled,
+            trial,
+            first_day,
+            maintenance_until,
+            billing_period,
+            orders,
+            holdings,
+            repeated,
+            done,
+            quote,
+        }
     }
 }
 
@@ -149,8 +190,7 @@ impl Book {
     /// The subscriptions, oldest first, without the customer's external ID.
     #[must_use]
     pub fn subscriptions(&self, now: Millis) -> Vec<SubscriptionRow> {
-        let firsts = self.orders().iter().filter(|order| order.is_subscription());
-        firsts.map(|first| self.subscription_row(first, now)).collect()
+        self.subscription_orders().iter().map(|orders| self.subscription_row(orders, now)).collect()
     }
 
     /// The first order of a subscription and its renewals, oldest first.
@@ -161,9 +201,18 @@ impl Book {
         [first].into_iter().chain(renewals)
     }
 
-    fn subscription_row(&self, first: &OrderRecord, now: Millis) -> SubscriptionRow {
-        let orders: Vec<_> = self.orders_of(first).map(|order| order.row(now)).collect();
-        let Standing { status, last_day, cancelled, trial } = Standing::of(&orders);
+    /// The number of entries in the history of the subscription with this first order. Each change adds one.
+    #[must_use]
+    pub fn history_of(&self, first: usize) -> usize {
+        self.orders_of(&self.orders()[first]).map(|order| order.history.len()).sum()
+    }
+
+    /// For the orders with these indexes, of which the first starts the subscription.
+    #[must_use]
+    pub fn subscription_row(&self, orders: &[usize], now: Millis) -> SubscriptionRow {
+        let first = &self.orders()[orders[0]];
+        let orders: Vec<_> = orders.iter().map(|order| self.orders()[*order].row(now)).collect();
+        let Standing { status, last_day, cancelled, trial, first_day, maintenance_until } = Standing::of(&orders);
         let (items, later_items) = present_and_later_items(&orders, last_day, cancelled);
         SubscriptionRow {
             id: first.id(),
@@ -179,6 +228,9 @@ impl Book {
             last_day,
             cancelled,
             trial,
+            first_day,
+            maintenance_until,
+            billing_period: first.billing_period,
         }
     }
 
@@ -191,20 +243,22 @@ impl Book {
         let selling = self.subscriptions(now).into_iter().filter(sells);
         selling.max_by_key(|row| (row.last_day.is_none(), row.last_day))
     }
-
-    /// The first order of the subscription to which the order with this index belongs.
-    #[must_use]
-    pub fn subscription_of(&self, order: usize) -> Option<&OrderRecord> {
-        let first = &self.orders()[self.first_order(order)];
-        first.is_subscription().then_some(first)
-    }
 }
 
 impl Subscription {
-    /// As [`SubscriptionRow::items`].
+    /// Its reference, or else its ID.
     #[must_use]
-    pub fn items(&self) -> Vec<SubscriptionItem> {
-        present_and_later_items(&self.orders, self.last_day, self.cancelled).0
+    pub fn name(&self) -> &str {
+        self.reference.as_ref().unwrap_or(&self.id)
+    }
+
+    /// What has happened to all its orders, each time with the ID of the order. Oldest first.
+    #[must_use]
+    pub fn history(&self) -> Vec<(&str, &OrderEvent)> {
+        let events = self.orders.iter().flat_map(|order| order.history.iter().map(|event| (&*order.id, event)));
+        let mut history: Vec<_> = events.collect();
+        history.sort_by_key(|(_, event)| event.at);
+        history
     }
 
     /// As [`SubscriptionRow::later_items`].
@@ -212,21 +266,19 @@ impl Subscription {
     pub fn later_items(&self) -> Option<Vec<SubscriptionItem>> {
         present_and_later_items(&self.orders, self.last_day, self.cancelled).1
     }
-
-    /// Whether any of its lines is suspended.
-    #[must_use]
-    pub fn has_suspension(&self) -> bool {
-        self.orders.iter().flat_map(|order| &order.lines).any(is_suspended)
-    }
 }
 
 impl fmt::Display for Subscription {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Subscription {} ", self.reference.as_ref().unwrap_or(&self.id))?;
+        write!(f, "Subscription {} ", self.name())?;
         match (self.status, self.last_day) {
             (LineStatus::Ended, Some(day)) => write!(f, "expired on {day}."),
             (LineStatus::Cancelled, _) => f.write_str("is cancelled."),
-            (LineStatus::Future, _) if !self.cancelled => f.write_str("has a term that has not started yet."),
+            (LineStatus::Future, _) if !self.cancelled => {
+                let lines = self.orders.iter().flat_map(|order| &order.lines);
+                let coming = lines.filter(|line| line.is_open()).map(|line| line.first_day).min();
+                write!(f, "starts on {}.", coming.map(String::from).unwrap_or_default())
+            }
             (LineStatus::Suspended, _) => f.write_str("is suspended."),
             (_, Some(day)) if self.trial => write!(f, "is a trial until {day}."),
             (_, Some(day)) if self.cancelled => write!(f, "is cancelled, and runs until {day}."),

@@ -2,6 +2,7 @@
 
 #![allow(clippy::disallowed_types)] // The code for `#[serde(flatten)]` names the float types.
 
+use super::BillingPeriod;
 use crate::day::Day;
 use crate::moment::{self, Moment};
 use crate::refusal::{Result, invalid};
@@ -56,6 +57,9 @@ pub struct RenewSubscription {
     pub quantity: Option<u64>,
     /// By default, a renewal keeps the rules of its order, unless it turns a trial into a longer term.
     pub rules: Option<RenewalRules>,
+    /// By default, it stays as it is.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub billing_period: Option<BillingPeriod>,
 }
 
 /// A new quantity or another license, for the present and all later terms.

@@ -3,11 +3,10 @@
 //! An earlier paid day has one of three causes. A payment has failed, the billing period has become shorter, or a trial
 //! and a paid term have changed places. The terms are examined from the last one backwards, until one can stay.
 
-use super::state::NEVER;
-use super::{SubscriptionState, SubscriptionStatus, Update};
+use super::{Paid, Update};
 use crate::book::LineId;
 use crate::day::Day;
-use crate::line::{Cut, Edit, Expiry, Extension, OrderLine};
+use crate::line::{Cut, Edit, Expiry, Extension, OrderLine, Replacement};
 use license::Millis;
 
 /// What a state means for one term.
@@ -17,72 +16,64 @@ enum Verdict {
     /// It was to be the first paid term after this trial, but the payment has failed.
     NeverPaid {
         trial: LineId,
+        until: Millis,
     },
     Cut(Cut),
 }
 
 impl Update<'_, '_> {
-    pub(super) fn trim(&mut self, item: LineId, state: &SubscriptionState) {
-        self.cut_terms(item, state);
-        while self.withdraw_after_gap(item) {
-            self.cut_terms(item, state);
-        }
-    }
-
-    /// A state has every day from now on, so terms that are to start after a gap give way to a renewal without one.
-    /// Returns whether there were any.
-    fn withdraw_after_gap(&mut self, item: LineId) -> bool {
-        let terms = self.terms(item, |id| !self.book.line(id).is_void());
-        let Some(before_gap) = terms.windows(2).position(|pair| self.leaves_future_gap(pair[0], pair[1])) else {
-            return false;
-        };
-        for id in terms[before_gap + 1..].iter().rev() {
-            self.edit(*id, Edit::Cut(Cut::Withdraw));
-        }
-        true
-    }
-
-    fn cut_terms(&mut self, item: LineId, state: &SubscriptionState) {
+    pub(super) fn trim(&mut self, item: LineId, paid: Paid) {
+        self.close_gaps(item, paid.start);
         let mut terms = self.terms(item, |id| !self.book.line(id).is_void());
         while let Some(id) = terms.pop() {
-            match self.judge(self.book.line(id), terms.last().copied(), state) {
+            match self.judge(self.book.line(id), terms.last().copied(), paid) {
                 Verdict::Stays => return,
-                Verdict::NeverPaid { trial } => {
+                Verdict::NeverPaid { trial, until } => {
                     self.edit(id, Edit::Cut(Cut::Withdraw));
                     // The trial gets back the rest of the day on which it gave way.
-                    self.edit_silently(trial, Edit::Extend(Extension::Until(state.end().unwrap_or(NEVER))));
+                    self.edit_silently(trial, Edit::Extend(Extension::Until(until)));
                 }
                 Verdict::Cut(cut) => self.edit(id, Edit::Cut(cut)),
             }
         }
     }
 
-    fn leaves_future_gap(&self, term: LineId, next: LineId) -> bool {
-        let start = self.book.line(next).start;
-        start > self.context.now && self.book.line(term).ends().is_some_and(|end| end < start)
+    /// A state has every day from its `start` on, so a coming term that follows no other one moves there. Without a
+    /// start, only a first term keeps its own.
+    fn close_gaps(&mut self, item: LineId, start: Option<Millis>) {
+        let now = self.context.now;
+        let mut previous_end = None;
+        for id in self.terms(item, |id| !self.book.line(id).is_void()) {
+            let line = self.book.line(id);
+            if line.start > now && previous_end != Some(line.start) && start.or(previous_end).is_some() {
+                let today = self.book.start_of_sale(&line.tag, now);
+                let start = start.into_iter().chain(previous_end).fold(today, Millis::max);
+                let has_no_day_left = line.ends().is_some_and(|end| end <= start);
+                let edit =
+                    if has_no_day_left { Edit::Cut(Cut::Withdraw) } else { Edit::Replace(Replacement::Start(start)) };
+                self.edit(id, edit);
+            }
+            if !self.book.line(id).is_void() {
+                previous_end = self.book.line(id).ends();
+            }
+        }
     }
 
-    fn judge(&self, line: &OrderLine, previous: Option<LineId>, state: &SubscriptionState) -> Verdict {
+    fn judge(&self, line: &OrderLine, previous: Option<LineId>, paid: Paid) -> Verdict {
         let now = self.context.now;
-        let paid_until = state.end().unwrap_or(NEVER);
-        let is_trial = self.is_trial(line);
+        let is_trial = self.book.is_trial_term(line);
 
         // A trial and a paid term replace each other at once, because their rules and grace periods differ.
-        let is_replaced = match state.status {
-            SubscriptionStatus::Trial => !is_trial,
-            _ => is_trial && self.pays_after(line, paid_until),
-        };
-        let end = if is_replaced { now.min(paid_until) } else { paid_until };
-        if line.ends().unwrap_or(NEVER) <= end {
-            return Verdict::Stays;
-        }
+        let is_replaced = if paid.is_trial { !is_trial } else { is_trial && self.pays_after(line, paid) };
+        let end = paid.end().into_iter().chain(is_replaced.then_some(now)).min();
+        let Some(end) = end.filter(|end| line.ends().is_none_or(|own| own > *end)) else { return Verdict::Stays };
 
         if !is_trial
-            && let Some(trial) = previous
-            && self.is_trial(self.book.line(trial))
-            && !self.pays_after(self.book.line(trial), paid_until)
+            && let Some((trial, until)) = previous.zip(paid.end())
+            && self.book.is_trial_term(self.book.line(trial))
+            && !self.pays_after(self.book.line(trial), paid)
         {
-            return Verdict::NeverPaid { trial };
+            return Verdict::NeverPaid { trial, until };
         }
         let has_no_day_left = end <= line.start;
         if is_replaced {
@@ -92,24 +83,15 @@ impl Update<'_, '_> {
         if has_no_day_left && previous.is_some() {
             return Verdict::Cut(Cut::Withdraw);
         }
-
-        // A paid day that still lies ahead is a new billing period, which may be monthly. Any other is a failed payment,
-        // and the term keeps the grace period with which it was sold.
-        let is_new_period = !is_trial && paid_until > Day::of(now).end();
-        let kind = if is_new_period { self.kind(state, now) } else { line.kind() };
+        let kind = if line.ordered_end().is_some() { line.kind() } else { self.book.orders()[self.first].term_kind() };
         Verdict::Cut(Cut::Shorten(Expiry::new(end, kind)))
     }
 
-    /// Whether a line is a trial, by its state or by the rules that it was sold with.
-    pub(super) fn is_trial(&self, line: &OrderLine) -> bool {
-        line.is_trial() || self.book.is_trial(line, &self.book.base_policy(&line.tag))
-    }
-
-    /// Whether a paid time until `end` is a first payment after a trial. A billing system that has failed to collect it
-    /// names the day on which the trial gave way.
-    pub(super) fn pays_after(&self, trial: &OrderLine, end: Millis) -> bool {
+    /// Whether the paid days are a first payment after a trial. A billing system that has failed to collect it names the
+    /// day on which the trial gave way.
+    pub(super) fn pays_after(&self, trial: &OrderLine, paid: Paid) -> bool {
         let now = self.context.now;
         let last_moment = trial.ends().map_or(now, |end| Millis(end.0 - 1).min(now));
-        end > Day::of(last_moment).end()
+        paid.end().is_none_or(|end| end > Day::of(last_moment).end())
     }
 }
