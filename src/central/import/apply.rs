@@ -11,10 +11,9 @@ use crate::store::{Change, CustomerDetails, SmartAccount, Snapshot, VirtualAccou
 use documents::{BillingKind, Digest, LicenseTerms, TermTerms};
 use indexmap::IndexMap;
 use input::name::look;
-use license::Millis;
+use license::{Millis, Policy};
 use orders::{Catalog, Day, Description, NewLine, PolicyChange, check_purchase};
 use std::collections::{BTreeMap, HashMap, HashSet};
-use web::view::counted;
 
 /// The virtual account of a customer for which the file names none.
 pub const DEFAULT: &str = "Default";
@@ -55,7 +54,7 @@ pub struct Run<'a> {
     /// The numbers of the orders that rows of the file are.
     pub claimed: HashSet<u64>,
     pub add_similar: Option<bool>,
-    table: &'a Table,
+    pub table: &'a Table,
     /// The names of all customers, by their looks.
     names: HashMap<String, String>,
     customers: HashMap<&'a str, Customer>,
@@ -98,6 +97,7 @@ pub fn run(
     run.note_similar_references()?;
     let places: Vec<_> = std::mem::take(&mut run.places).into_values().collect();
     run.orders(&places)?;
+    places.iter().for_each(|place| run.check_known_maintenance(place));
     run.old_licenses()?;
     save_catalog(&run.catalog, run.change);
     run.describing.retain(|row| !run.new.contains_key(&row.number));
@@ -105,7 +105,6 @@ pub fn run(
     if run.report.is_refused() {
         return Ok(());
     }
-    run.note_perpetual();
     let now = run.change.now;
     let new = run.new.into_values().map(|(row, va)| preview(row, va, now));
     let described = run.describing.into_iter().map(|row| Ok(preview_customer(row)));
@@ -124,6 +123,7 @@ fn preview_customer(row: &Row) -> PreviewRow {
         quantity: None,
         first_day: None,
         last_day: None,
+        maintenance_until: None,
     }
 }
 
@@ -148,7 +148,18 @@ fn preview(row: &Row, virtual_account: Option<String>, now: Millis) -> Result<Pr
         quantity: line.map(|line| line.quantity),
         first_day,
         last_day: row.length.end(first_day.map_or(now, Day::start))?.map(Day::before),
+        maintenance_until: line.and_then(|line| line.policy.maintenance_until.clone()),
     })
+}
+
+/// For a row that central already has, with this `policy`. A later date there is a renewal, or that of another row.
+fn note_unused_maintenance((row, line): Sale<'_>, policy: &Policy, report: &mut Report) {
+    if line.policy.maintenance_until > policy.maintenance_until {
+        report.note(format!(
+            "Central already has row {}, so its maintenance date is not imported. Set the date in central.",
+            row.number
+        ));
+    }
 }
 
 impl<'a> Run<'a> {
@@ -165,6 +176,9 @@ impl<'a> Run<'a> {
             "license name" => C::LicenseName,
             "quantity" => C::Quantity,
             "last day" => C::LastDay,
+            "maintenance" => C::Maintenance,
+            "status" => C::Status,
+            "billing period" => C::BillingPeriod,
             "days" => C::Days,
             "months" if self.table.columns.has(C::Months) => C::Months,
             "months" => C::Years,
@@ -180,14 +194,20 @@ impl<'a> Run<'a> {
         self.new.insert(row.number, (row, virtual_account.map(str::to_owned)));
     }
 
-    /// This note comes first, because the preview and the list of notes are both cut short.
-    fn note_perpetual(&mut self) {
-        let mut rows = self.new.values().filter(|(row, _)| row.is_perpetual());
-        let Some((first, _)) = rows.next() else { return };
-        let count = counted(1 + rows.count() as u64, "new row is", "new rows are");
-        self.report
-            .notes
-            .insert(0, format!("{count} perpetual and will never expire (first in row {}).", first.number));
+    /// The maintenance date is no part of a row's identity, so a known row can have a date that central lacks.
+    fn check_known_maintenance(&mut self, Place { book, sales, .. }: &Place<'a>) {
+        if !self.table.columns.has(C::Maintenance) {
+            return;
+        }
+        let licenses = book.licenses(self.change.now);
+        let policies: HashMap<_, _> = licenses.iter().map(|license| (&license.tag, &license.policy)).collect();
+        for &(row, line) in sales {
+            if !self.new.contains_key(&row.number)
+                && let Some(policy) = policies.get(&line.tag)
+            {
+                note_unused_maintenance((row, line), policy, self.report);
+            }
+        }
     }
 
     fn sales(&self) -> impl Iterator<Item = Sale<'a>> + use<'a> {
@@ -354,17 +374,24 @@ impl<'a> Run<'a> {
         let term =
             TermTerms { quantity, start: now.0, end: end.map(|end| end.0), billing: BillingKind::Prepaid, series: 0 };
         match positions.get(&line.tag).map(|position| &old.becomes[*position]) {
-            Some(known) if known.terms.iter().all(|t| (t.quantity, t.end) == (quantity, term.end)) => return Ok(()),
+            Some(known) if known.terms.iter().all(|t| (t.quantity, t.end) == (quantity, term.end)) => {
+                note_unused_maintenance((row, line), &known.policy, self.report);
+                return Ok(());
+            }
             Some(known) => {
                 let terms = known.terms_in_words();
                 return refuse(format!("already becomes {}: {terms}; an import changes nothing", known.tag));
             }
-            None if old.converted.is_some() => return refuse(format!("is already {}; add an order", old.status())),
+            None if old.converted.is_some() => {
+                return refuse(format!("is already {}; add a subscription", old.status()));
+            }
+            None if line.trial => return Err(invalid("status", "a legacy license cannot be a trial; empty this cell")),
             None => check_purchase((&line.tag, &license.name), quantity, now, end)?,
         }
         let (tag, name) = (line.tag.clone(), license.name.clone());
+        let policy = line.policy.clone().applied_to(Policy::default())?;
         positions.insert(tag.clone(), old.becomes.len());
-        old.becomes.push(LicenseTerms { tag, name, terms: vec![term], ..LicenseTerms::default() });
+        old.becomes.push(LicenseTerms { tag, name, terms: vec![term], policy, ..LicenseTerms::default() });
         old.changed = now;
         *changed = true;
         self.adds(row, None);

@@ -35,12 +35,15 @@ pub enum Column {
     ExternalId,
     Contact,
     Status,
+    Maintenance,
+    BillingPeriod,
+    IntervalCount,
 }
 
 use Column as C;
 
 /// In the order of the variants: the title, and the [`key`]s of other usual titles.
-const TITLES: [(Column, &str, &str); 19] = [
+const TITLES: [(Column, &str, &str); 22] = [
     (C::Customer, "Customer", "smartaccount customername company companyname account accountname client"),
     (C::VirtualAccount, "Virtual account", "site"),
     (C::Reference, "Reference", "ref order orderreference ordernumber orderno orderid invoice invoicenumber invoiceno"),
@@ -52,7 +55,7 @@ const TITLES: [(Column, &str, &str); 19] = [
         C::LastDay,
         "Last day",
         "end enddate termend until validuntil validto expires expiry expirydate expirationdate \
-         expiration expireson validthrough",
+         expiration expireson validthrough paiduntil paidthrough",
     ),
     (C::Days, "Days", "termdays termindays durationdays"),
     (C::Billing, "Billing", ""),
@@ -70,7 +73,24 @@ const TITLES: [(Column, &str, &str); 19] = [
     ),
     (C::Contact, "Contact", "email emailaddress customeremail contactemail billingemail contactaddress"),
     (C::Status, "Status", "subscriptionstatus subscriptionstate orderstatus licensestatus"),
+    (
+        C::Maintenance,
+        "Maintenance until",
+        "maintenance maintenanceend maintenanceends maintenanceenddate maintenanceexpires maintenanceexpiry \
+         maintenanceexpiration maintenancethrough maintenancevaliduntil endofmaintenance supportuntil supportend \
+         supportends supportenddate supportexpires supportexpiry supportexpiration updatesuntil wartung wartungbis \
+         wartungsende supportbis",
+    ),
+    (
+        C::BillingPeriod,
+        "Billing period",
+        "interval billinginterval planinterval billingcycle billingfrequency abrechnungsintervall",
+    ),
+    (C::IntervalCount, "Interval count", "billingintervalcount planintervalcount intervallength"),
 ];
+
+/// The [`key`]s of the titles that stand in for a missing column "Reference".
+const SUBSCRIPTION_IDS: [&str; 3] = ["subscriptionid", "subscriptionnumber", "subscriptionno"];
 
 /// The columns that give the length of a term.
 pub const LENGTHS: [Column; 3] = [C::Days, C::Months, C::Years];
@@ -91,7 +111,12 @@ impl Column {
 
     fn of(title: &str) -> Option<Self> {
         // Brackets hold a unit, as in "Term (months)", or a remark, as in "Last day (UTC)".
-        Self::with_key(&key(title)).or_else(|| Self::with_key(&key(title.split_once(['(', '['])?.0)))
+        let column = Self::with_key(&key(title)).or_else(|| Self::with_key(&key(title.split_once(['(', '['])?.0)))?;
+        // "Expires (maintenance)" must not end the license.
+        if column == C::LastDay && is_about_maintenance(title) {
+            return Some(C::Maintenance);
+        }
+        Some(column)
     }
 
     fn with_key(wanted: &str) -> Option<Self> {
@@ -104,6 +129,11 @@ impl Column {
 pub fn key(title: &str) -> String {
     let letters = title.chars().take(MAX_TITLE).filter(|c| c.is_alphanumeric()).flat_map(char::to_lowercase);
     letters.collect::<String>().replace("licence", "license")
+}
+
+fn is_about_maintenance(title: &str) -> bool {
+    let title = key(title);
+    ["maint", "support", "wartung"].iter().any(|word| title.contains(word))
 }
 
 /// Reads `TITLE=COLUMN`.
@@ -137,8 +167,8 @@ pub struct Columns {
     pub header: Record,
     pub export: Option<Layout>,
     places: BTreeMap<Column, usize>,
-    /// The last column that has, or may have, the end of a term.
-    last_end: Option<usize>,
+    /// Whether the references come from a column of subscription IDs, which releases up to 0.7.0 did not read.
+    pub has_subscription_ids: bool,
 }
 
 /// What the cells of an unknown column hold.
@@ -147,29 +177,25 @@ struct Content {
     has_dates: bool,
     /// A cell says that a subscription has stopped.
     has_statuses: bool,
-    /// The first row that has a value here, and would be perpetual without it.
-    endless_row: Option<u64>,
 }
 
 impl Columns {
     pub fn find(header: Record, rows: &[Record], reading: &Reading, report: &mut Report) -> Option<Self> {
-        let mut found = Self { export: Layout::find(&header, rows), header, places: BTreeMap::new(), last_end: None };
-        let unknown = found.place(reading, report);
+        let export = Layout::find(&header, rows);
+        let mut found = Self { export, header, places: BTreeMap::new(), has_subscription_ids: false };
+        let mut unknown = found.place(reading, report);
         found.take_foreign_ids(rows, reading, report);
-        let last_unknown = unknown.iter().rfind(|index| !found.header.cell(**index).is_empty());
-        found.last_end = ENDS.iter().filter_map(|column| found.places.get(column)).max().or(last_unknown).copied();
+        found.take_subscription_ids(rows, &mut unknown);
         let missing = found.missing();
-        for (n, (index, content)) in found.contents(&unknown, rows).into_iter().enumerate() {
+        for (n, (index, content)) in Self::contents(&unknown, rows).into_iter().enumerate() {
             let title = found.title_at(index);
             let name = found.name_at(index);
             let may_matter = found.is_titled(index) && (missing.is_some() || found.may_be_missing(index, &content));
-            if !may_matter && content.endless_row.is_none() {
+            if !may_matter {
                 report.note(format!("Column {name} is not read."));
                 report.unread_columns.extend((n < MAX_UNKNOWN).then_some(title));
             } else if report.questions.len() < MAX_UNKNOWN {
-                let risk = content.endless_row.map(|row| format!(" Without an end, row {row} is perpetual."));
-                let text = format!("What is in column {name}?{}", risk.unwrap_or_default());
-                report.ask("column", text, Column::choices(&title));
+                report.ask("column", format!("What is in column {name}?"), Column::choices(&title));
             }
         }
         match missing.map(Column::title) {
@@ -207,9 +233,11 @@ impl Columns {
                 report.fail(Some(self.header.number), Some(self.name_at(twin.2)), message);
             }
         }
-        // "Name" is that of the license only beside a license.
+        // Titles such as "Name" and "Interval" describe a license only beside a license.
         if !self.has(C::License) {
-            unknown.extend(self.places.remove(&C::LicenseName));
+            for column in [C::LicenseName, C::Maintenance, C::BillingPeriod, C::IntervalCount] {
+                unknown.extend(self.places.remove(&column));
+            }
         }
         for title in unused {
             report.fail(Some(self.header.number), None, format!("the header has no column {}", quoted(title)));
@@ -230,6 +258,25 @@ impl Columns {
         }
     }
 
+    /// A column "Subscription" can also hold the name of a plan, so its values must look like IDs.
+    fn take_subscription_ids(&mut self, rows: &[Record], unknown: &mut Vec<usize>) {
+        if self.has(C::Reference) {
+            return;
+        }
+        let is_id = |cell: &str| {
+            cell.is_empty() || (cell.contains(|c: char| c.is_ascii_digit() || c == '_') && !cell.contains(' '))
+        };
+        let position = unknown.iter().position(|&index| {
+            let title = key(self.header.cell(index));
+            SUBSCRIPTION_IDS.contains(&title.as_str())
+                || (title == "subscription" && rows.iter().all(|row| is_id(row.cell(index))))
+        });
+        if let Some(position) = position {
+            self.places.insert(C::Reference, unknown.remove(position));
+            self.has_subscription_ids = true;
+        }
+    }
+
     /// Whether a row has a value that the import reads. A status alone says nothing.
     pub fn has_content(&self, record: &Record) -> bool {
         self.all().any(|column| column != C::Status && !self.cell(record, column).is_empty())
@@ -247,16 +294,14 @@ impl Columns {
     }
 
     /// Those of the `unknown` columns that have values.
-    fn contents(&self, unknown: &[usize], rows: &[Record]) -> BTreeMap<usize, Content> {
+    fn contents(unknown: &[usize], rows: &[Record]) -> BTreeMap<usize, Content> {
         let mut contents = BTreeMap::<_, Content>::new();
         for row in rows {
-            let endless_row = self.lacks_end(row).then_some(row.number);
             let within = unknown.iter().copied().take_while(|index| *index < row.cells.len());
             for index in within.filter(|index| !row.cell(*index).is_empty()) {
                 let content = contents.entry(index).or_default();
                 content.has_dates = content.has_dates || dates::looks_like_one(row.cell(index));
                 content.has_statuses = content.has_statuses || status::is_stopped(row.cell(index));
-                content.endless_row = content.endless_row.or(endless_row);
             }
         }
         contents
@@ -270,21 +315,17 @@ impl Columns {
         let is_exempt = |column: &Column| matches!(column, C::CustomerId | C::Months | C::Years | C::Contact);
         let misspelled = TITLES.iter().any(|(column, own, _)| !self.has(*column) && !is_exempt(column) && similar(own));
         let may_be_start = !self.has(C::FirstDay) && content.has_dates;
+        let may_be_maintenance = !self.has(C::Maintenance) && content.has_dates && is_about_maintenance(&title);
         let is_about_status = title == "active" || ["status", "cancel"].iter().any(|word| title.contains(word));
         let may_be_status = !self.has(C::Status) && self.export.is_none() && (is_about_status || content.has_statuses);
-        misspelled || (self.has(C::License) && (may_be_start || may_be_status))
+        misspelled || (self.has(C::License) && (may_be_start || may_be_maintenance || may_be_status))
     }
 
     /// Whether the row sells a license and says nothing about its end. In an export, an empty end means perpetual.
-    fn lacks_end(&self, record: &Record) -> bool {
+    pub fn lacks_end(&self, record: &Record) -> bool {
         !self.cell(record, C::License).is_empty()
             && ENDS.iter().all(|column| self.cell(record, *column).is_empty())
             && self.export.and_then(|export| export.read(record)).is_none()
-    }
-
-    /// The column that a row without an end does not reach.
-    pub fn cut_off(&self, record: &Record) -> Option<usize> {
-        self.last_end.filter(|index| !record.is_whole && record.cells.len() <= *index && self.lacks_end(record))
     }
 
     pub fn flaws(&self, record: &Record, column: Column) -> impl Iterator<Item = Flaw> {

@@ -101,21 +101,21 @@ pub fn order_book(text: &str) -> Option<Result<Vec<Record>, String>> {
     let lines = (1..).zip(text.lines()).filter(|(_, line)| !line.is_empty()).take(TOP + MAX_ROWS + 1);
     if first.split_once('\t').is_some_and(|(id, _)| OrderRecord::number_of(id).is_some()) {
         let rows = lines.map(|(number, line)| {
-            Record::whole(number, line.split('\t').take(MAX_COLUMNS + 1).map(str::to_owned).collect())
+            Record::new(number, line.split('\t').take(MAX_COLUMNS + 1).map(str::to_owned).collect())
         });
         return Some(Ok(with_header(rows)));
     }
     let titles = aligned_cells(first);
     let is_table = matches!(&titles[..], [id, reference, ..] if id == "ID" && reference == "REFERENCE");
     let row = |(number, line)| match aligned_cells(line) {
-        cells if cells.len() == titles.len() => Ok(Record::whole(number, cells)),
+        cells if cells.len() == titles.len() => Ok(Record::new(number, cells)),
         _ => Err(format!("line {number} does not have the columns of the header; export the orders with `-o json`")),
     };
     is_table.then(|| lines.map(row).collect())
 }
 
 fn with_header(rows: impl Iterator<Item = Record>) -> Vec<Record> {
-    std::iter::once(Record::whole(0, PLAIN.map(str::to_owned).into())).chain(rows).collect()
+    std::iter::once(Record::new(0, PLAIN.map(str::to_owned).into())).chain(rows).collect()
 }
 
 /// A table has at least two spaces between its cells, and a dash in empty cells.
@@ -184,6 +184,6 @@ fn from_json(text: &str) -> Result<Vec<Record>, String> {
             order.external_id.clone().unwrap_or_default(),
             order.contact.clone().unwrap_or_default(),
         ];
-        Record::whole(number, cells.into())
+        Record::new(number, cells.into())
     })))
 }

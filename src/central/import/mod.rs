@@ -1,5 +1,5 @@
-//! Imports customers, orders and old licenses from a spreadsheet. `sheet` finds the cells, `columns` their meaning,
-//! `rows` their values, `buyers` and `identity` their accounts, and `apply` makes one change of them.
+//! Imports customers, subscriptions and old licenses from a spreadsheet. `sheet` finds the cells, `columns` their
+//! meaning, `rows` their values, `buyers` and `identity` their accounts, and `apply` makes one change of them.
 
 mod apply;
 mod buyers;
@@ -10,6 +10,7 @@ mod export;
 mod identity;
 mod numbers;
 mod orders;
+mod period;
 mod pool;
 mod report;
 mod rows;

@@ -1,18 +1,22 @@
-//! Makes orders of the rows. Each order gets a reference, so that none is imported twice.
+//! Makes subscriptions of the rows. The first order of each gets a reference, so that none is imported twice.
 
 use super::apply::{Place, Run, Sale};
 use super::pool::{Pool, Values};
 use super::rows::Row;
 use crate::refusal::{CentralError, Result, invalid};
-use crate::sales::{StoredBook, find_reference, reserve_reference};
+use crate::sales::{StoredBook, announce_sales, find_reference, reserve_reference};
 use crate::store::{FormerName, Index, ascending};
 use documents::{BillingKind, Digest};
 use indexmap::IndexMap;
 use license::Millis;
-use orders::{Day, NewLine, OrderRecord, check_term, fingerprint};
+use orders::{BillingPeriod, Day, Length, NewLine, OrderRecord, check_term, fingerprint};
 use serde_json::json;
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use web::view::counted;
+
+/// The most subscriptions of one import that get events of their own. Central keeps only 10,000 events, so more could
+/// push out those that a webhook has not received yet.
+const MAX_ANNOUNCED: usize = 1_000;
 
 /// The rows of one order.
 struct Draft<'a> {
@@ -25,7 +29,8 @@ impl<'a> Draft<'a> {
         self.sales[0].0
     }
 
-    /// The same in whichever order the rows are. Digests are stored, so rows without months must keep theirs.
+    /// The same in whichever order the rows are. Digests are stored, so rows without months must keep theirs, and
+    /// trial, maintenance and billing period stay out.
     fn digest(&self, account: u64) -> Digest {
         let values = |&(row, line): &Sale<'a>| {
             let billing = line.billing.unwrap_or(BillingKind::Prepaid).as_str();
@@ -81,6 +86,14 @@ fn edited(order: &OrderRecord) -> CentralError {
     invalid("reference", message)
 }
 
+/// The tags with a term that ends today. The book starts a sale of those after that end, and of all others at midnight.
+fn reduced_today(book: &StoredBook, now: Millis) -> HashSet<String> {
+    let is_today = |end: u64| Day::of(Millis(end)) == Day::of(now);
+    let licenses = book.licenses(now).into_iter();
+    let reduced = licenses.filter(|license| license.terms.iter().filter_map(|term| term.end).any(is_today));
+    reduced.map(|license| license.tag).collect()
+}
+
 /// The orders of a customer that are not in the file. A row that seems new may be one of them, after an edit.
 #[derive(Default)]
 struct Unclaimed {
@@ -117,6 +130,7 @@ impl<'a> Run<'a> {
             }
         }
         let mut similar = Vec::new();
+        let mut purchases = Vec::new();
         for ((id, name), books) in by_customer {
             let mut unclaimed = self.unclaimed(id, name)?;
             for (book, mut drafts) in books {
@@ -129,7 +143,22 @@ impl<'a> Run<'a> {
                     });
                 }
                 drafts.retain(|draft| !draft.sales.is_empty());
-                self.sell_all(book, drafts)?;
+                purchases.push((book, drafts));
+            }
+        }
+        let announces = purchases.iter().map(|(_, drafts)| drafts.len()).sum::<usize>() <= MAX_ANNOUNCED;
+        if !announces {
+            let note = format!(
+                "The file has more than {} new subscriptions, so webhooks get only the event \"imported\". For the \
+                 events of each sale, import it in parts.",
+                web::view::number(MAX_ANNOUNCED as u64)
+            );
+            // It comes first, because the list of notes is cut short.
+            self.report.notes.insert(0, note);
+        }
+        for (book, drafts) in purchases {
+            if self.check_maintenance(&drafts)? {
+                self.sell_all(book, drafts, announces)?;
             }
         }
         if let Some(first) = similar.first().filter(|_| self.add_similar.is_none()) {
@@ -147,12 +176,12 @@ impl<'a> Run<'a> {
         let mut grouped = IndexMap::<_, Vec<_>>::new();
         let mut seen = HashMap::new();
         for &sale in sales {
-            let reference =
-                sale.0.reference.clone().unwrap_or_else(|| made_reference(book.account.id, sale, &mut seen));
+            let reference = self.reference_of(book.account.id, sale, &mut seen);
+            let Some(reference) = self.at(sale.0, reference)? else { continue };
             grouped.entry(reference).or_default().push(sale);
         }
         for count in seen.into_values().filter(|count| *count > 1) {
-            self.report.note(format!("{} has {count} equal rows. Each is an order of its own.", book.customer()));
+            self.report.note(format!("{} has {count} equal rows. Each is a subscription of its own.", book.customer()));
         }
         let mut unknown = Vec::new();
         for (reference, sales) in grouped {
@@ -166,10 +195,23 @@ impl<'a> Run<'a> {
         self.without_edited(book, unknown)
     }
 
+    /// A row with a subscription ID keeps the reference that it got from a release that did not read the ID.
+    fn reference_of(&self, account: u64, sale: Sale<'a>, seen: &mut HashMap<Digest, u64>) -> Result<String> {
+        let Some(given) = &sale.0.reference else { return Ok(made_reference(account, sale, seen)) };
+        if self.table.columns.has_subscription_ids && find_reference(self.snapshot, given)?.is_none() {
+            let made = made_reference(account, sale, seen);
+            if find_reference(self.snapshot, &made)?.is_some() {
+                return Ok(made);
+            }
+        }
+        Ok(given.clone())
+    }
+
     /// The number of the order that these rows are. It is an error if their values differ.
     fn find_by_reference(&mut self, book: &StoredBook, draft: &Draft<'a>) -> Result<Option<u64>> {
         let row = draft.first_row();
-        if let Some(other) = row.reference.as_deref().and_then(|given| self.references.insert(given, row.number)) {
+        let given = row.reference.as_deref().filter(|given| *given == draft.reference);
+        if let Some(other) = given.and_then(|given| self.references.insert(given, row.number)) {
             let message = format!("row {other} has this reference for another account; give each its own");
             return Err(invalid("reference", message));
         }
@@ -232,11 +274,35 @@ impl<'a> Run<'a> {
         Ok(unclaimed)
     }
 
-    fn sell_all(&mut self, before: &StoredBook, drafts: Vec<Draft<'a>>) -> Result<()> {
+    /// A license has one maintenance date in a virtual account, so one row's date would also restrict a row without a
+    /// date. The book notices that only if the date is sold last. Returns whether all rows agree.
+    fn check_maintenance(&mut self, drafts: &[Draft<'a>]) -> Result<bool> {
+        let now = self.change.now;
+        let has_expired = |&(row, line): &Sale<'a>| {
+            row.length.end(line.first_day.map_or(now, Day::start)).is_ok_and(|end| end.is_some_and(|end| end <= now))
+        };
+        let open = drafts.iter().flat_map(|draft| &draft.sales).copied().filter(|sale| !has_expired(sale));
+        let (dated, undated): (Vec<_>, Vec<_>) = open.partition(|(_, line)| line.policy.maintenance_until.is_some());
+        let dated: HashMap<_, _> = dated.into_iter().map(|(row, line)| (&line.tag, row.number)).collect();
+        let mut agree = true;
+        for (row, line) in undated {
+            let Some(other) = dated.get(&line.tag) else { continue };
+            let message = format!(
+                "the maintenance date of row {other} would also restrict this row, which has the same customer and \
+                 license; give this row a date too, such as its last day, or another virtual account"
+            );
+            self.at(row, Err::<(), _>(invalid("maintenance", message)))?;
+            agree = false;
+        }
+        Ok(agree)
+    }
+
+    fn sell_all(&mut self, before: &StoredBook, drafts: Vec<Draft<'a>>, announces: bool) -> Result<()> {
+        let reduced = reduced_today(before, self.change.now);
         let mut book = before.clone();
         let mut last = None;
         for draft in drafts {
-            if let Some(index) = self.sell(&mut book, &draft.sales)? {
+            if let Some(index) = self.sell(&mut book, &draft.sales, &reduced)? {
                 last = Some(draft.first_row());
                 let digest = draft.digest(before.account.id);
                 book.name_order(index, &draft.reference);
@@ -245,10 +311,29 @@ impl<'a> Run<'a> {
         }
         let Some(row) = last else { return Ok(()) };
         let saved = book.save(before, self.change);
-        self.at(row, saved).map(drop)
+        if self.at(row, saved)?.is_some() && announces {
+            announce_sales(before, &book, None, self.change);
+        }
+        Ok(())
     }
 
-    fn sell(&mut self, book: &mut StoredBook, sales: &[Sale<'a>]) -> Result<Option<usize>> {
+    /// The period that the rows of one subscription state. Perpetual rows are never renewed, so theirs does not count.
+    fn billing_period(&mut self, sales: &[Sale<'a>]) -> Result<Option<BillingPeriod>> {
+        let terms = sales.iter().map(|sale| sale.0).filter(|row| row.length != Length::Perpetual);
+        let mut stating = terms.filter(|row| row.billing_period.is_some());
+        let Some(first) = stating.next() else { return Ok(None) };
+        if let Some(other) = stating.find(|row| row.billing_period != first.billing_period) {
+            let message = format!(
+                "row {} has the same reference and another billing period; correct one, or give each its own reference",
+                first.number
+            );
+            self.at(other, Err::<(), _>(invalid("billing period", message)))?;
+        }
+        Ok(first.billing_period)
+    }
+
+    fn sell(&mut self, book: &mut StoredBook, sales: &[Sale<'a>], reduced: &HashSet<String>) -> Result<Option<usize>> {
+        let today = Day::of(self.change.now);
         let mut lines = Vec::new();
         for &(row, line) in sales {
             match &row.exported {
@@ -260,12 +345,20 @@ impl<'a> Run<'a> {
                 Some(_) => self.report.note("Exported orders get the rules of this catalog, and no history.".into()),
                 None => {}
             }
+            let perpetual = row.length == Length::Perpetual;
+            if line.trial && perpetual {
+                self.at(row, Err::<(), _>(invalid("last day", "a trial needs an end; write its last day")))?;
+                continue;
+            }
             // The book checks the terms too, but cannot name the row.
             let start = line.first_day.map_or(self.change.now, Day::start);
             let checked = row.length.end(start).and_then(|end| check_term(line.quantity, start, end));
             if self.at(row, checked)?.is_some() {
                 let billing = line.billing.or(Some(BillingKind::Prepaid));
-                lines.push(NewLine { billing, months: row.months(), ..line.clone() });
+                // Without a first day, the book searches all its lines for a reduction, which is quadratic in the rows.
+                let first_day =
+                    if reduced.contains(&line.tag) { line.first_day } else { line.first_day.or(Some(today)) };
+                lines.push(NewLine { first_day, billing, perpetual, months: row.months(), ..line.clone() });
                 self.adds(row, Some(&book.account.name));
             }
         }
@@ -273,7 +366,15 @@ impl<'a> Run<'a> {
             return Ok(None);
         }
         self.report.new.orders += 1;
-        let sold = book.sell(&mut self.catalog, lines, &mut self.change.context());
-        self.at(sales[0].0, sold)
+        let billing_period = self.billing_period(sales)?;
+        // Only a license that the customer already has can conflict with a maintenance date.
+        let dated =
+            sales.iter().find(|(_, line)| line.policy.maintenance_until.is_some() && book.held.contains_key(&line.tag));
+        let sold = book.sell(&mut self.catalog, lines, billing_period, &mut self.change.context());
+        let row = match (&sold, dated) {
+            (Err(refusal), Some(sale)) if refusal.field == "maintenance" => sale.0,
+            _ => sales[0].0,
+        };
+        self.at(row, sold)
     }
 }

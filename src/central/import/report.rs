@@ -87,6 +87,8 @@ pub struct PreviewRow {
     pub quantity: Option<u64>,
     pub first_day: Option<Day>,
     pub last_day: Option<Day>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub maintenance_until: Option<String>,
 }
 
 impl fmt::Display for Fault {
@@ -104,7 +106,7 @@ impl fmt::Display for Counts {
         let all = [
             (self.customers, "customer", "customers"),
             (self.virtual_accounts, "virtual account", "virtual accounts"),
-            (self.orders, "order", "orders"),
+            (self.orders, "subscription", "subscriptions"),
             (self.old_licenses, "legacy license", "legacy licenses"),
             (self.licenses, "license for the catalog", "licenses for the catalog"),
         ];

@@ -6,15 +6,18 @@ use super::export::Exported;
 use super::numbers::SIGNS;
 use super::report::{Report, quoted};
 use super::sheet::{Flaw, Record};
-use super::{Reading, dates, identity, numbers, sheet, status};
+use super::{Reading, dates, identity, numbers, period, sheet, status};
 use crate::store::CustomerDetails;
 use documents::{BillingKind, Digest};
-use orders::{Day, Length, NewLine};
+use orders::{BillingPeriod, Day, Length, NewLine, PolicyChange};
 
 /// What people write as the last day of a perpetual license.
 const NO_END: [&str; 5] = ["perpetual", "permanent", "never", "unlimited", "none"];
 /// The first cell of a row of sums.
 const TOTALS: [&str; 7] = ["total", "totals", "grand total", "subtotal", "sum", "summe", "gesamt"];
+/// The most rows that the error about missing ends names.
+const MAX_NAMED: usize = 10;
+const DATES: [C; 3] = [C::FirstDay, C::LastDay, C::Maintenance];
 
 pub struct Table {
     pub columns: Columns,
@@ -37,16 +40,15 @@ pub struct Row {
     pub old: Option<(Digest, String)>,
     /// The term of `line`.
     pub length: Length,
+    /// Whether `length` is perpetual only because the row does not give one.
+    lacks_end: bool,
+    pub billing_period: Option<BillingPeriod>,
     pub exported: Option<Exported>,
 }
 
 impl Row {
     pub const fn months(&self) -> Option<u64> {
         if let Length::Months(months) = self.length { Some(months) } else { None }
-    }
-
-    pub fn is_perpetual(&self) -> bool {
-        self.line.is_some() && self.length == Length::Perpetual
     }
 }
 
@@ -65,7 +67,7 @@ pub fn read(file: &[u8], reading: &Reading, report: &mut Report) -> Option<Table
         let all = records.iter().flat_map(|record| which.iter().map(move |column| (record, *column)));
         all.map(|(record, column)| (record.number, column, columns.cell(record, column))).collect::<Vec<_>>()
     };
-    let days = cells(&[C::FirstDay, C::LastDay]);
+    let days = cells(&DATES);
     let order = reading.dates.unwrap_or_else(|| order_of_dates(&days, &columns, report));
     let sign = SIGNS.iter().position(|(sign, _)| Some(*sign) == reading.decimal);
     let sign =
@@ -78,7 +80,30 @@ pub fn read(file: &[u8], reading: &Reading, report: &mut Report) -> Option<Table
         report.note(format!("Dates are read like this: {} is {}.", quoted(cell), dates::in_words(day)));
     }
     let rows = records.iter().filter_map(|record| Reader { columns: &columns, record, order, sign, report }.row());
-    Some(Table { rows: rows.collect(), columns })
+    let table = Table { rows: rows.collect(), columns };
+    require_ends(&table, report);
+    Some(table)
+}
+
+/// All rows without an end share one error, because a whole column is often empty or missing.
+fn require_ends(Table { columns, rows }: &Table, report: &mut Report) {
+    // A trial gets an error of its own, because "perpetual" would not help it.
+    let endless = rows.iter().filter(|row| row.lacks_end && row.line.as_ref().is_some_and(|line| !line.trial));
+    let numbers: Vec<_> = endless.map(|row| row.number).collect();
+    let Some((first, others)) = numbers.split_first() else { return };
+    let mut message = "the end is missing".to_owned();
+    if !others.is_empty() {
+        let count = web::view::counted(others.len() as u64, "more row", "more rows");
+        let mut named: Vec<_> = others.iter().take(MAX_NAMED).map(u64::to_string).collect();
+        named.extend((others.len() > MAX_NAMED).then(|| "…".to_owned()));
+        message = format!("{message} here and in {count} ({})", named.join(", "));
+    }
+    let advice = if columns.has(C::LastDay) {
+        "write the last day, or \"perpetual\" for a license that never expires"
+    } else {
+        "add a column \"Last day\" with a date or \"perpetual\", or give that title to the column that has the end"
+    };
+    report.fail(Some(*first), Some(columns.name(C::LastDay)), format!("{message}; {advice}"));
 }
 
 /// People fill a formula down far below their table.
@@ -187,7 +212,7 @@ fn objection(flaw: Flaw, column: C, cell: &str) -> Option<String> {
         Flaw::Number { fraction: true, .. } if column == C::Quantity || LENGTHS.contains(&column) => {
             format!("{} is not a whole number above 0", quoted(cell))
         }
-        Flaw::Number { from_1904: true, .. } if matches!(column, C::FirstDay | C::LastDay) => {
+        Flaw::Number { from_1904: true, .. } if DATES.contains(&column) => {
             format!("{} is a number, and this workbook counts days from 1904; enter it as a date", quoted(cell))
         }
         Flaw::Number { .. } | Flaw::MonthOnly => return None,
@@ -210,12 +235,10 @@ impl Reader<'_> {
             return None;
         }
         let old = self.old_license();
-        let of_line = [C::License, C::LicenseName, C::Quantity, C::FirstDay, C::LastDay, C::Serial, C::Sha256];
-        let sells = of_line.into_iter().chain(LENGTHS).any(|column| self.text(column).is_some());
+        let of_line = [C::License, C::LicenseName, C::Quantity, C::Serial, C::Sha256];
+        let sells = of_line.into_iter().chain(DATES).chain(LENGTHS).any(|column| self.text(column).is_some());
         let details = CustomerDetails { external_id: self.text(C::ExternalId), contact: self.text(C::Contact) };
-        let has_email = details.contact.as_ref().is_some_and(|contact| contact.contains('@'));
-        let needs_name =
-            old.is_none() && self.text(C::CustomerId).is_none() && details.external_id.is_none() && !has_email;
+        let needs_name = self.needs_name(&details, old.is_some());
         let customer = if needs_name { self.needed(C::Customer) } else { self.text(C::Customer) };
         let line = sells.then(|| self.line());
         let mut row = Row {
@@ -228,6 +251,8 @@ impl Reader<'_> {
             reference: self.text(C::Reference),
             license_name: self.text(C::LicenseName),
             length: line.as_ref().map_or(Some(Length::Perpetual), |line| self.length(line))?,
+            lacks_end: self.columns.lacks_end(self.record),
+            billing_period: self.billing_period(),
             line,
             old,
             exported: self.columns.export.and_then(|export| export.read(self.record)),
@@ -236,6 +261,16 @@ impl Reader<'_> {
             self.split_names(&mut row);
         }
         (self.report.errors.len() == faults).then_some(row)
+    }
+
+    /// An external ID or an email address stands in for the name only in a file that has no names.
+    fn needs_name(&self, details: &CustomerDetails, is_legacy: bool) -> bool {
+        let is_for_anybody = is_legacy && details.external_id.is_none();
+        if is_for_anybody || self.text(C::CustomerId).is_some() {
+            return false;
+        }
+        let has_email = details.contact.as_ref().is_some_and(|contact| contact.contains('@'));
+        self.columns.has(C::Customer) || (details.external_id.is_none() && !has_email)
     }
 
     /// Takes `customer/virtual account` apart. Either name may contain a slash too.
@@ -263,11 +298,6 @@ impl Reader<'_> {
         if let Some(index) = (columns.header.cells.len()..record.cells.len()).find(|n| !record.cell(*n).is_empty()) {
             let message = "this row has more cells than the header; put a value that contains the separator in quotes";
             self.report.fail(Some(record.number), Some(letter(index)), message);
-        }
-        if let Some(index) = columns.cut_off(record) {
-            let message =
-                "the row stops before this column, so its end may be cut off; write its last day, or \"perpetual\"";
-            self.report.fail(Some(record.number), Some(columns.name_at(index)), message);
         }
         if let Some(export) = columns.export.filter(|export| export.lacks_status(record)) {
             let message = "the status is not future, active, ended, cancelled or suspended; export the orders again";
@@ -308,6 +338,12 @@ impl Reader<'_> {
         length.map_err(|error| self.fail(column, error.to_string())).ok()
     }
 
+    fn billing_period(&mut self) -> Option<BillingPeriod> {
+        let interval = self.text(C::BillingPeriod)?;
+        let count = self.number(C::IntervalCount).unwrap_or(1);
+        period::read(&interval, count).map_err(|why| self.wrong(C::BillingPeriod, why)).ok()?
+    }
+
     fn id(&mut self, column: C) -> Option<u64> {
         let why = format!("is not an id of central; {}", identity::other_ids(column));
         self.value(column, &why, |text| text.parse().ok())
@@ -318,11 +354,16 @@ impl Reader<'_> {
             tag: self.needed(C::License).unwrap_or_default(),
             quantity: self.needed(C::Quantity).and_then(|_| self.number(C::Quantity)).unwrap_or_default(),
             first_day: self.day(C::FirstDay),
-            last_day: if self.says_perpetual() { None } else { self.last_day() },
+            last_day: if self.says_perpetual() { None } else { self.last_day(C::LastDay) },
             days: self.number(C::Days),
             billing: self.value(C::Billing, "is not prepaid or usage", |text| {
                 [BillingKind::Prepaid, BillingKind::Usage].into_iter().find(|k| text.eq_ignore_ascii_case(k.as_str()))
             }),
+            trial: status::is_trial(self.columns.cell(self.record, C::Status)),
+            policy: PolicyChange {
+                maintenance_until: self.last_day(C::Maintenance).map(String::from),
+                ..PolicyChange::default()
+            },
             ..NewLine::default()
         }
     }
@@ -353,11 +394,11 @@ impl Reader<'_> {
     }
 
     /// A term is never shorter than the cell shows.
-    fn last_day(&mut self) -> Option<Day> {
-        let day = self.day(C::LastDay)?;
-        let title = self.columns.name(C::LastDay);
-        let cell = self.columns.cell(self.record, C::LastDay);
-        if self.columns.flaws(self.record, C::LastDay).any(|flaw| matches!(flaw, Flaw::MonthOnly)) {
+    fn last_day(&mut self, column: C) -> Option<Day> {
+        let day = self.day(column)?;
+        let title = self.columns.name(column);
+        let cell = self.columns.cell(self.record, column);
+        if self.columns.flaws(self.record, column).any(|flaw| matches!(flaw, Flaw::MonthOnly)) {
             self.report.note(format!("Where column {title} shows only a month, the term ends with that month."));
             return Some(dates::end_of_month(day));
         }

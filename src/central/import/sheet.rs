@@ -42,15 +42,13 @@ pub struct Record {
     pub cells: Vec<String>,
     /// With the positions of their cells.
     pub flaws: Vec<(usize, Flaw)>,
-    /// Whether missing cells at its end are empty. In a CSV file, they may have been cut off.
-    pub is_whole: bool,
     /// The first cell with a misplaced quote, and the error message.
     misquoted: Option<(usize, &'static str)>,
 }
 
 impl Record {
-    pub fn whole(number: u64, cells: Vec<String>) -> Self {
-        Self { number, cells, is_whole: true, ..Self::default() }
+    pub fn new(number: u64, cells: Vec<String>) -> Self {
+        Self { number, cells, ..Self::default() }
     }
 
     pub fn cell(&self, index: usize) -> &str {

@@ -7,9 +7,9 @@ use super::sheet::Record;
 use indexmap::IndexMap;
 use web::view::counted;
 
-/// The [`key`]s of the statuses that are sold, and of those that are not. All others are a question.
-const SOLD: &str = "active paid live current future scheduled trial trialing intrial nonrenewing completed aktiv actif \
-                    activo attivo actief";
+/// The [`key`]s of the statuses that are sold, of trials, and of those that are not. All others are a question.
+const SOLD: &str = "active paid live current future scheduled nonrenewing completed aktiv actif activo attivo actief";
+const TRIAL: &str = "trial trialing trialling intrial ontrial";
 const STOPPED: &str = "canceled cancelled refunded void voided terminated deleted paused suspended unpaid incomplete \
                        incompleteexpired inactive expired ended churned draft onhold gekündigt storniert inaktiv abgelaufen \
                        annulé résilié cancelado annullato geannuleerd";
@@ -18,6 +18,10 @@ const MAX_QUESTIONS: usize = 25;
 
 fn is_among(words: &str, status: &str) -> bool {
     words.split_whitespace().any(|word| word == status)
+}
+
+pub fn is_trial(cell: &str) -> bool {
+    is_among(TRIAL, &key(cell))
 }
 
 pub fn is_stopped(cell: &str) -> bool {
@@ -35,7 +39,8 @@ pub fn answer(text: &str) -> Result<(String, bool), String> {
 /// `None` if the user must say.
 fn is_sold(cell: &str, reading: &Reading) -> Option<bool> {
     let status = key(cell);
-    let known = (cell.is_empty() || is_among(SOLD, &status)).then_some(true).or(is_stopped(cell).then_some(false));
+    let sells = cell.is_empty() || is_among(SOLD, &status) || is_trial(cell);
+    let known = sells.then_some(true).or(is_stopped(cell).then_some(false));
     reading.statuses.get(&status).copied().or(known)
 }
 
@@ -55,7 +60,7 @@ pub fn leave_out_stopped(columns: &Columns, records: &mut Vec<Record>, reading: 
     for (status, (cell, rows)) in unsold {
         let rows = format!("{} with the status {}", counted(rows, "row", "rows"), quoted(&cell));
         if is_sold(&cell, reading).is_some() {
-            report.note(format!("Not imported: {rows}. If such a row was imported before, cancel its order."));
+            report.note(format!("Not imported: {rows}. If such a row was imported before, cancel its subscription."));
         } else if report.questions.len() < MAX_QUESTIONS {
             let choices = [("skip", "No, skip"), ("sell", "Yes, sell")];
             let choices = choices.map(|(action, text)| (format!("{status}={action}"), format!("{text} {rows}")));

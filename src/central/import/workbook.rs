@@ -176,7 +176,7 @@ fn records(workbook: &mut Workbook<'_>, sheet: &str) -> Result<Vec<Record>, Unre
         if text.len() > MAX_TEXT {
             return Err(Unreadable::TooLarge(Limit::Text));
         }
-        let record = rows.entry(row).or_insert_with(|| Record::whole(u64::from(row) + 1, Vec::new()));
+        let record = rows.entry(row).or_insert_with(|| Record::new(u64::from(row) + 1, Vec::new()));
         let width = record.cells.len().max(column + 1);
         let before = memory(record);
         record.cells.resize(width, String::new());

@@ -62,16 +62,20 @@ fn start(viewer: &Viewer, error: Option<String>) -> Answer {
     let kinds = [
         cells!["A customer", "Customer", "Virtual account, External ID, Contact, Customer ID, Virtual account ID"],
         cells![
-            "An order line",
-            "Customer, License, Quantity",
-            "Virtual account, Reference, License name, First day, Last day (or Days, Months, Years), Billing, Status"
+            "A subscription",
+            "Customer, License, Quantity, Last day (a date or \"perpetual\") or Days, Months, Years",
+            "Virtual account, Reference, License name, First day, Maintenance until, Billing period, Billing, Status"
         ],
-        cells!["A legacy license", "Serial number or SHA-256, License, Quantity", "Customer, License name, Last day"],
+        cells![
+            "A legacy license",
+            "Serial number or SHA-256, License, Quantity, Last day",
+            "Customer, License name, Maintenance until"
+        ],
     ];
     let error = error.map_or_else(Entered::default, |why| entered(Form::default(), Problem::invalid(why)));
     Ok(viewer
         .shell(HREF, "Import")
-        .lead("Import customers, orders and legacy licenses from a spreadsheet. Existing records are skipped.")
+        .lead("Import customers, subscriptions and legacy licenses from a spreadsheet. Existing records are skipped.")
         .entered(error)
         .form(file_form(""))
         .heading("Columns")
@@ -220,7 +224,8 @@ fn preview(shell: Shell, report: Report) -> Shell {
     let row = |row: PreviewRow| {
         let until = row.last_day.map_or_else(|| "perpetual".into(), |day| format!("until {day}"));
         let term = row.first_day.map_or_else(|| "Legacy license".into(), |day| format!("From {day}"));
-        let term = row.tag.is_some().then(|| format!("{term}, {until}"));
+        let maintenance = row.maintenance_until.map(|day| format!(", maintenance until {day}")).unwrap_or_default();
+        let term = row.tag.is_some().then(|| format!("{term}, {until}{maintenance}"));
         cells![
             format!("Row {}", row.row),
             Cell::from(row.smart_account).below(row.virtual_account),

@@ -84,7 +84,7 @@ fn an_operator_imports_500_customers_and_adds_a_webhook() {
     browser.until("the new preview", "return document.querySelector('tbody')?.textContent.includes('Süd') === true");
     assert!(accounts().is_empty());
     browser.press("Import now");
-    sees("Imported 500 customers, 500 virtual accounts, 500 orders", "central-import-done");
+    sees("Imported 500 customers, 500 virtual accounts, 500 subscriptions", "central-import-done");
     assert_eq!(accounts().len(), 500);
     for row in accounts() {
         assert_eq!(row.smart_account, format!("Müller {}", row.purchased["BASE"]));

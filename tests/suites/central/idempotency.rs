@@ -21,7 +21,7 @@ DELETE /catalog/SPARE
 POST /entitlements {"smart_account": "New", "virtual_account": "A", "tag": "LAB", "quantity": 3}
 PATCH /entitlements {"smart_account": "New", "virtual_account": "A", "tag": "LAB", "policy": {"grace_days": 7}}
 DELETE /accounts/New/virtual-accounts/A/exceptions/LAB
-POST /import Customer,License,Quantity\nImported,BASE,4
+POST /import Customer,License,Quantity,Last day\nImported,BASE,4,perpetual
 POST /orders {"smart_account": "New", "virtual_account": "A", "reference": "R", "lines": [{"tag": "BASE", "quantity": 5, "days": 30}]}
 POST /orders/R/change {"quantity": 6}
 POST /orders/R/renew {"days": 30}

@@ -8,11 +8,11 @@ use central::import::{Import, Reading, Report};
 const HEADER: &str =
     "Customer,Virtual account,Reference,License,License name,Quantity,First day,Last day,Serial number\n";
 const ROWS: &str = "Müller GmbH,Werk,INV-1,BASE,,1200,2030-01-02,2030-12-31,
-\"Acme, Inc.\",,,BASE,,5,,,
-Müller GmbH,Werk,INV-1,BASE,Base,7,2030-03-04,,
-\"Acme, Inc.\",,,BASE,,5,,,
+\"Acme, Inc.\",,,BASE,,5,,perpetual,
+Müller GmbH,Werk,INV-1,BASE,Base,7,2030-03-04,perpetual,
+\"Acme, Inc.\",,,BASE,,5,,perpetual,
 Example,,,X,,3,,2031-05-06,
-Example,,,X,,25,,,PAK-1
+Example,,,X,,25,,perpetual,PAK-1
 Empty,,,,,,,,
 ";
 
@@ -26,6 +26,12 @@ fn send(shop: &Shop, file: impl AsRef<[u8]>, answers: &[(&str, &str)], dry_run: 
 
 fn import(shop: &Shop, rows: &str) -> Report {
     send(shop, format!("{HEADER}{rows}"), &[], false)
+}
+
+/// `file` with a further column, which makes each row perpetual.
+fn perpetual(file: &str) -> String {
+    let (header, rows) = file.split_once('\n').unwrap();
+    rows.lines().fold(format!("{header},Last day"), |file, row| format!("{file}\n{row},perpetual"))
 }
 
 #[track_caller]
@@ -64,7 +70,7 @@ fn adds_nothing(report: &Report, known_rows: u64) {
 async fn a_file_is_imported_once_and_reaches_the_server() {
     let shop = Shop::new();
     let before = everything(&shop);
-    let adds = "3 customers, 3 virtual accounts, 4 orders, 1 legacy license, 1 license for the catalog.";
+    let adds = "3 customers, 3 virtual accounts, 4 subscriptions, 1 legacy license, 1 license for the catalog.";
     assert_eq!(send(&shop, format!("{HEADER}{ROWS}"), &[], true).done, format!("The import adds {adds}"));
     assert_eq!(everything(&shop), before);
     assert_eq!(import(&shop, ROWS).done, format!("Imported {adds}"));
@@ -95,8 +101,8 @@ async fn a_file_is_imported_once_and_reaches_the_server() {
     assert_eq!(everything(&shop), before);
     let respelled = import(&shop, &ROWS.replacen("Müller ", "Mu\u{308}ller\u{a0}", 1));
     assert!(respelled.known_rows == 7 && respelled.notes[0].contains("looks the same"), "{respelled:?}");
-    let grown = import(&shop, &format!("{ROWS}\"Acme, Inc.\",,,BASE,,2,,,"));
-    assert_eq!(grown.done, "Imported 1 order. Central already had 7 rows.");
+    let grown = import(&shop, &format!("{ROWS}\"Acme, Inc.\",,,BASE,,2,,perpetual,"));
+    assert_eq!(grown.done, "Imported 1 subscription. Central already had 7 rows.");
 }
 
 #[test]
@@ -121,9 +127,10 @@ fn an_edited_row_is_not_sold_again() {
 fn each_error_has_its_row_and_column_and_nothing_is_imported() {
     let shop = Shop::new();
     let before = everything(&shop);
-    let rows = "Good,,R1,X,,1,,,\n\nA,,,X,,1.5,,2030-02-30,\n\"B\nC\",,,X,,1,,,\nEXAMPLE,,,X,,1,,,\ngood,,,X,,1,,,\n\
-                D,,R1,X,,1,,,\nD,,,NEW,,1,,,\nGood,,R1,X,,1,2030-05-01,2030-04-01,\n,,,X,,1,,,\nE,,,X,,1,,,1.23E+15\n\
-                #N/A,,,X,,1,,,\nF, Inc,,,X,,1,,,PAK\n";
+    let rows = "Good,,R1,X,,1,,perpetual,\n\nA,,,X,,1.5,,2030-02-30,\n\"B\nC\",,,X,,1,,perpetual,\n\
+                EXAMPLE,,,X,,1,,perpetual,\ngood,,,X,,1,,perpetual,\nD,,R1,X,,1,,perpetual,\n\
+                D,,,NEW,,1,,perpetual,\nGood,,R1,X,,1,2030-05-01,2030-04-01,\n,,,X,,1,,perpetual,\n\
+                E,,,X,,1,,perpetual,1.23E+15\n#N/A,,,X,,1,,perpetual,\nF, Inc,,,X,,1,,perpetual,PAK\n";
     let expected = [
         "row 4, column F (Quantity): \"1.5\" is not a whole number",
         "row 4, column H (Last day): \"2030-02-30\" is not a day",
@@ -141,7 +148,7 @@ fn each_error_has_its_row_and_column_and_nothing_is_imported() {
     has_errors(&import(&shop, rows), &expected);
     has_errors(&import(&shop, "A,\"open,,X,,1\nB,,,X,,1"), &["row 2, column B: a quote opens"]);
     has_errors(
-        &import(&shop, "A,,,X,,1,,,\n\nPrinted on Monday"),
+        &import(&shop, "A,,,X,,1,,perpetual,\n\nPrinted on Monday"),
         &["row 4: \"Printed on Monday\" looks like a footnote"],
     );
     has_errors(&import(&shop, &"A,,,X,,1,,2031-01-01,\n".repeat(1_001)), &["row 1002, column B (Virtual account): A/"]);
@@ -202,12 +209,12 @@ fn what_can_be_read_in_two_ways_is_a_question() {
         (&b"End\nA;X;1;03/04/2031"[..], "dates", "day-first", "last_day", json!("2031-04-03")),
         (b"End\nA;X;1;03.04.2031", "dates", "month-first", "last_day", json!("2031-03-04")),
         (b"End\nA;X;1;30.02.28\nB;X;1;31.12.30", "dates", "year-first", "last_day", json!("2030-02-28")),
-        (b"\nA;X;2.000", "decimal", "point", "quantity", json!(2)),
-        (b"\nA;X;2.000", "decimal", "comma", "quantity", json!(2_000)),
-        (b"\n\xa3\xf3d\x9f;X;1", "encoding", "windows-1250", "smart_account", json!("Łódź")),
-        (b"\n\x93\x8c\x8b\x9e;X;1", "encoding", "shift_jis", "smart_account", json!("東京")),
+        (b"End\nA;X;2.000;never", "decimal", "point", "quantity", json!(2)),
+        (b"End\nA;X;2.000;never", "decimal", "comma", "quantity", json!(2_000)),
+        (b"End\n\xa3\xf3d\x9f;X;1;never", "encoding", "windows-1250", "smart_account", json!("Łódź")),
+        (b"End\n\x93\x8c\x8b\x9e;X;1;never", "encoding", "shift_jis", "smart_account", json!("東京")),
         (b"Ablauf\nA;X;1;31.12.2030", "column", "Ablauf=Last day", "last_day", json!("2030-12-31")),
-        (b"Virtual acount\nA;X;1;Lab", "column", "Virtual acount=ignore", "virtual_account", json!("Default")),
+        (b"Virtual acount;Days\nA;X;1;Lab;9", "column", "Virtual acount=ignore", "virtual_account", json!("Default")),
     ] {
         asks(&send(&shop, file(rest), &[], false), (option, answer));
         assert_eq!(preview(&shop, file(rest), &[(option, answer)])[0][member], expected);
@@ -216,7 +223,6 @@ fn what_can_be_read_in_two_ways_is_a_question() {
     assert!(shown[0]["last_day"] == "2031-04-03" && shown[0]["quantity"] == 2_000, "another row shows it");
     let mixed = send(&shop, file(b"End\nA;X;1;13/04/2031\nB;X;1;04/13/2031"), &[], false);
     has_errors(&mixed, &["row 3, column D (End): \"04/13/2031\" is not day-first"]);
-    assert_eq!(send(&shop, file(b"Laufzeit\nA;X;1;12"), &[], true).questions.len(), 1);
     assert_eq!(send(&shop, file(b"Notes;Days\nA;X;1;call;9"), &[], true).notes, ["Column D (Notes) is not read."]);
 }
 
@@ -314,7 +320,7 @@ async fn the_command_and_rest_ask_show_and_import() {
     assert_eq!(post(&rest, "dates=day-first&dry_run=true", "1").await.1["import"]["imported"], false);
     for _ in 0..2 {
         let (_, answer) = post(&rest, "dates=day-first", "1").await;
-        assert_eq!(answer["import"]["done"], "Imported 1 customer, 1 virtual account, 1 order.");
+        assert_eq!(answer["import"]["done"], "Imported 1 customer, 1 virtual account, 1 subscription.");
         rest.check("POST", "/import", None, &answer).await;
     }
     std::fs::write(&path, format!("{text}\nNewer;BASE;4;13/04/2999")).unwrap();
@@ -325,20 +331,21 @@ async fn the_command_and_rest_ask_show_and_import() {
 #[test]
 fn a_stray_quote_hides_no_rows() {
     let shop = Shop::new();
-    let file = |[a, b, c]: [&str; 3]| format!("Customer;License;Quantity;Notes\nA;X;1;{a}\nB;X;2;{b}\nC;X;3;{c}");
+    let file =
+        |[a, b, c]: [&str; 3]| format!("Customer;License;Quantity;Days;Notes\nA;X;1;9;{a}\nB;X;2;9;{b}\nC;X;3;9;{c}");
     for notes in [["\"", "\"", ""], ["\"", "call", "\""], ["\"", "", "\"call\""], ["\"urgent", "", "rack 19\""]] {
-        has_errors(&send(&shop, file(notes), &[], true), &["row 2, column D: a quote opens here and hides"]);
+        has_errors(&send(&shop, file(notes), &[], true), &["row 2, column E: a quote opens here and hides"]);
     }
-    let valid = file(["\"call\nAnn; Bob; Cy; Di\"", "\"\"\"\"", "19\" rack"]);
+    let valid = file(["\"call\nAnn; Bob; Cy; Di; Ed\"", "\"\"\"\"", "19\" rack"]);
     assert_eq!(preview(&shop, valid, &[("column", "Notes=ignore")]).as_array().unwrap().len(), 3);
 }
 
 #[test]
 fn a_quote_after_a_space_is_an_error_unless_the_cell_is_quoted() {
     let shop = Shop::new();
-    let file = |customer: &str| format!("License,Quantity,Customer\n\nX,1,{customer}");
+    let file = |customer: &str| format!("License,Quantity,Days,Customer\n\nX,1,9,{customer}");
     for customer in [" \"Acme\"", " \"Acme, Inc.\""] {
-        has_errors(&send(&shop, file(customer), &[], false), &["row 3, column C: there is a space before the quote"]);
+        has_errors(&send(&shop, file(customer), &[], false), &["row 3, column D: there is a space before the quote"]);
     }
     assert_eq!(preview(&shop, file("\" \"\"Nord\"\" AG\""), &[])[0]["smart_account"], "\"Nord\" AG");
     assert_eq!(preview(&shop, file("\"Acme\n\""), &[])[0]["smart_account"], "Acme");
@@ -357,11 +364,12 @@ fn a_value_that_looks_like_a_title_is_no_header() {
 }
 
 #[test]
-fn an_end_is_read_refused_or_asked_about_but_never_dropped() {
+fn an_end_is_read_or_refused_but_never_dropped() {
     let shop = Shop::new();
     let file = |titles: &str, cells: &str| format!("Customer,License,Quantity{titles}\nA,X,5{cells}");
     for (titles, cells, last_day) in [
         (",Valid through", ",20401231", "2040-12-31"),
+        (",Paid until", ",2040-12-31", "2040-12-31"),
         (",End,Term (months)", ",,12", "2031-01-09"),
         (",Start,Months", ",2032-02-01,1", "2032-02-29"),
         (",Start,Years", ",2031-03-01,1", "2032-02-29"),
@@ -380,19 +388,32 @@ fn an_end_is_read_refused_or_asked_about_but_never_dropped() {
     ] {
         has_errors(&send(&shop, file(titles, cells), &[], false), &["row 2, column "]);
     }
-    for (titles, cells, answer) in [
-        (",current_period_end", ",2240524800", "current_period_end=ignore"),
-        (",End,Plan", ",,annual", "Plan=ignore"),
-        (",Start,", ",2026-01-01,2040-12-31", "Column E=Last day"),
+    for (titles, cells) in [
+        ("", ""),
+        (",End", ","),
+        (",current_period_end", ",2240524800"),
+        (",End,Plan", ",,annual"),
+        (",Maintenance end", ",2040-12-31"),
+        (",Expires (maintenance)", ",2040-12-31"),
     ] {
-        asks(&send(&shop, file(titles, cells), &[], false), ("column", answer));
-        let rows = preview(&shop, file(titles, cells), &[("column", answer)]);
-        assert_eq!(rows[0]["last_day"].is_null(), answer.ends_with("ignore"));
+        let report = send(&shop, file(titles, cells), &[], false);
+        has_errors(&report, &["row 2, column "]);
+        assert!(report.errors[0].message.starts_with("the end is missing; "), "{report:#?}");
     }
-    for (titles, cells) in [("", ""), (",End", ","), (",End,Notes", ",Perpetual,call")] {
-        let report = send(&shop, file(titles, cells), &[], true);
-        assert!(report.has_news() && report.notes[0].starts_with("1 new row is perpetual"), "{report:#?}");
-    }
+    let untitled = preview(&shop, file(",Start,", ",2026-01-01,2040-12-31"), &[("column", "Column E=Last day")]);
+    assert_eq!(untitled[0]["last_day"], "2040-12-31");
+    assert!(preview(&shop, file(",End,Notes", ",Perpetual,call"), &[])[0]["last_day"].is_null());
+}
+
+#[test]
+fn all_rows_without_an_end_share_one_error() {
+    let shop = Shop::new();
+    let file = format!("Customer,License,Quantity\n{}", "A,X,1\n".repeat(100));
+    let expected = "row 2, column \"Last day\": the end is missing here and in 99 more rows (3, 4, 5, 6, 7, 8, 9, 10, \
+                    11, 12, …); add a column";
+    has_errors(&send(&shop, file, &[], false), &[expected]);
+    let expected = "row 3, column H (Last day): the end is missing here and in 1 more row (4); write the last day";
+    has_errors(&import(&shop, "A,,,X,,1,,2031-01-01,\nB,,,X,,1,,,\n,,,X,,1,,,PAK-1"), &[expected]);
 }
 
 #[test]
@@ -425,24 +446,25 @@ fn a_row_that_resembles_an_order_is_a_question() {
 #[test]
 fn a_file_finds_its_accounts_after_a_rename() {
     let shop = Shop::new();
-    let rows = "Example,Default,,X,,5,,,\nExample,,R1,X,,6,,,\nExample,,,X,,7,,,PAK-1";
+    let rows = "Example,Default,,X,,5,,perpetual,\nExample,,R1,X,,6,,perpetual,\nExample,,,X,,7,,perpetual,PAK-1";
     assert!(import(&shop, rows).imported);
     let rename = json!({"smart_account": "Example", "virtual_account": "Default", "name": "R/D"});
     shop.ask(json!({"rename-virtual-account": rename})).unwrap();
     shop.ask(json!({"rename-account": {"smart_account": "Example", "name": "Nordlys A/S"}})).unwrap();
     adds_nothing(&import(&shop, rows), 3);
     adds_nothing(&import(&shop, &rows.replace("Example", "Nordlys A/S").replace("Default", "R/D")), 3);
-    adds_nothing(&send(&shop, "Customer ID,Customer,License,Quantity\n1,Example,X,5", &[], false), 1);
+    adds_nothing(&send(&shop, perpetual("Customer ID,Customer,License,Quantity\n1,Example,X,5"), &[], false), 1);
 
     shop.create_customer();
-    asks(&import(&shop, "Example,Default,,X,,5,,,"), ("similar", "skip"));
+    asks(&import(&shop, "Example,Default,,X,,5,,perpetual,"), ("similar", "skip"));
 }
 
 #[test]
 fn ids_and_real_names_find_accounts() {
     let shop = Shop::new();
-    let file =
-        |row: &str| format!("Customer ID,Customer,Virtual account ID,Virtual account,License,Quantity\n{row},X,1");
+    let file = |row: &str| {
+        format!("Customer ID,Customer,Virtual account ID,Virtual account,License,Quantity,Days\n{row},X,1,9")
+    };
     for row in ["1,,,", "1,,2,", "1,Example,2,Default", ",Example,2,"] {
         let shown = &preview(&shop, file(row), &[])[0];
         assert!(shown["smart_account"] == "Example" && shown["virtual_account"] == "Default", "{shown}");
@@ -470,7 +492,8 @@ fn a_workbook_is_read_as_excel_shows_it() {
     let sheet = |name| send(&shop, sheets, &[("sheet", name)], true);
     asks(&send(&shop, sheets, &[], false), ("sheet", "Digits"));
     assert_eq!(json!(sheet("Digits").preview[0].last_day), "2040-12-31");
-    asks(&sheet("Untitled"), ("column", "Column E=Last day"));
+    has_errors(&sheet("Untitled"), &["row 2, column D (Last day): the end is missing"]);
+    assert_eq!(sheet("Untitled").unread_columns, ["Column E"]);
     assert!(sheet("Far").notes.iter().any(|note| note.contains("not read (first in row 1048576)")));
     has_errors(&sheet("Wide"), &["the workbook is too large: its cells need more than 96 MiB"]);
     has_errors(&sheet("Other"), &["the workbook has no sheet"]);
@@ -512,7 +535,7 @@ fn the_csv_of_the_orders_page_is_sold_once_in_each_central() {
          ord_1,,Example/Default,X,5,2030-01-10,perpetual,prepaid,Active,1,"
     );
     let same = Shop::new();
-    same.entitle(json!({"quantity": 5})).unwrap();
+    same.entitle(json!({"quantity": 5, "perpetual": true})).unwrap();
     same.add("+R2", json!([{"tag": "X", "quantity": 7, "last_day": "2030-12-31"}])).unwrap();
     adds_nothing(&send(&same, &file, &[], false), 2);
     has_errors(&send(&same, file.replace(",5,", ",6,"), &[], false), &["row 4, column B (Reference): central has"]);
@@ -522,7 +545,7 @@ fn the_csv_of_the_orders_page_is_sold_once_in_each_central() {
     let file = file.replace("Example/", "Acme/");
     has_errors(&send(&other, format!("{file}2 from 2031-01-01"), &[], false), &["row 4: the quantity of this line"]);
     has_errors(&send(&other, file.rsplit_once("perpetual").unwrap().0, &[], false), &["row 4, column I (Status)"]);
-    assert_eq!(send(&other, &file, &[], false).done, "Imported 1 customer, 1 virtual account, 2 orders.");
+    assert_eq!(send(&other, &file, &[], false).done, "Imported 1 customer, 1 virtual account, 2 subscriptions.");
     adds_nothing(&send(&other, &file, &[], false), 2);
 }
 
@@ -547,15 +570,15 @@ async fn the_orders_page_exports_what_the_import_reads() {
 #[test]
 fn a_reference_in_another_case_is_noted() {
     let shop = Shop::new();
-    import(&shop, "Example,,H2,X,,1,,,");
-    let notes = import(&shop, "Example,,H2,X,,1,,,\nOther,,h2,X,,1,,,").notes.concat();
+    import(&shop, "Example,,H2,X,,1,,perpetual,");
+    let notes = import(&shop, "Example,,H2,X,,1,,perpetual,\nOther,,h2,X,,1,,perpetual,").notes.concat();
     assert!(notes.contains("The reference h2 is another order than H2"), "{notes}");
 }
 
 #[test]
 fn only_rows_that_are_paid_for_are_sold() {
     let shop = Shop::new();
-    let file = "Customer,License,Quantity,Status\nA,X,1,active\nB,X,2,Canceled\nC,X,3,past_due\nD,X,4,\n";
+    let file = &perpetual("Customer,License,Quantity,Status\nA,X,1,active\nB,X,2,Canceled\nC,X,3,past_due\nD,X,4,\n");
     asks(&send(&shop, file, &[], false), ("status", "pastdue=skip"));
     for (answer, expected) in [("past_due=skip", json!([1, 4])), ("past_due=sell", json!([1, 3, 4]))] {
         let rows = preview(&shop, file, &[("status", answer)]);
@@ -568,11 +591,12 @@ fn only_rows_that_are_paid_for_are_sold() {
 fn buyers_with_different_ids_stay_apart() {
     let shop = Shop::new();
     let names = |report: &Report| report.preview.iter().map(|row| json!(row.smart_account)).collect::<Value>();
-    let file = "Customer ID,Customer,License,Quantity\ncus_1,Acme,X,1\ncus_2,Acme,X,2\ncus_1,Acme Inc,X,3\n";
+    let file =
+        &perpetual("Customer ID,Customer,License,Quantity\ncus_1,Acme,X,1\ncus_2,Acme,X,2\ncus_1,Acme Inc,X,3\n");
     assert_eq!(names(&send(&shop, file, &[], false)), json!(["Acme", "Acme (cus_2)", "Acme"]));
     adds_nothing(&send(&shop, file, &[], false), 3);
 
-    let file = "Customer,Email,License,Quantity\nLee,a@one.example,X,1\nLee,b@two.example,X,2\n";
+    let file = &perpetual("Customer,Email,License,Quantity\nLee,a@one.example,X,1\nLee,b@two.example,X,2\n");
     asks(&send(&shop, file, &[], false), ("namesakes", "separate"));
     assert_eq!(names(&send(&shop, file, &[("namesakes", "merge")], true)), json!(["Lee", "Lee"]));
     assert_eq!(names(&send(&shop, file, &[("namesakes", "separate")], false)), json!(["Lee", "Lee (b@two.example)"]));
@@ -594,4 +618,140 @@ fn a_term_lasts_through_its_month_and_its_time_zone() {
     let file = "Customer,License,Quantity,Last day\nA,X,1,2040-12-31T17:00:00-08:00\nB,X,1,2040-12-31T17:00:00Z\n";
     let rows = preview(&shop, file, &[]);
     assert_eq!([&rows[0]["last_day"], &rows[1]["last_day"]], ["2041-01-01", "2040-12-31"]);
+}
+
+/// The day on which the products of a subscription's customer stop.
+fn stop(shop: &Shop, subscription: &str) -> String {
+    let shown = shop.ask(json!({"show-subscription": {"order": subscription}})).unwrap();
+    shown["holdings"][0]["products_stop"].as_str().unwrap().to_owned()
+}
+
+#[test]
+fn the_latest_maintenance_date_applies_in_any_order_of_the_rows() {
+    for (title, [first, second]) in [
+        ("Maintenance until", ["30.06.2030", "30.06.2031"]),
+        ("Maintenance end", ["2031-06-30", "2030-06-30"]),
+        ("Wartung bis", ["30. Juni 2031", "2029-06-30"]),
+    ] {
+        let shop = Shop::new();
+        let file = perpetual(&format!("Customer,License,Quantity,{title}\nExample,X,1,{first}\nExample,X,2,{second}"));
+        assert!(send(&shop, &file, &[], false).imported, "{file}");
+        assert_eq!(shop.license().policy.maintenance_until.as_deref(), Some("2031-06-30"));
+        assert_eq!(shop.has(["2099-01-01"]), [3]);
+        let repeat = send(&shop, &file, &[], false);
+        adds_nothing(&repeat, 2);
+        assert!(!repeat.notes.concat().contains("is not imported"), "{repeat:#?}");
+    }
+}
+
+#[test]
+fn a_maintenance_date_restricts_no_row_without_one() {
+    let shop = Shop::new();
+    let sell = |rows: &str| {
+        send(&shop, format!("Customer,Reference,License,Quantity,Last day,Support until\n{rows}"), &[], false)
+    };
+    let dated = "Example,R1,X,1,perpetual,2031-06-30";
+    for undated in ["Example,R1,X,2,perpetual,", "Example,R2,X,2,perpetual,"] {
+        let expected = "row 3, column F (Support until): the maintenance date of row 2";
+        has_errors(&sell(&format!("{dated}\n{undated}")), &[expected]);
+        let expected = "row 2, column F (Support until): the maintenance date of row 3";
+        has_errors(&sell(&format!("{undated}\n{dated}")), &[expected]);
+    }
+    assert!(sell("Example,R2,X,2,perpetual,").imported);
+    has_errors(&sell(dated), &["row 2, column F (Support until): "]);
+    assert_eq!(shop.license().policy.maintenance_until, None);
+}
+
+#[test]
+fn a_legacy_license_has_its_maintenance_date() {
+    let shop = Shop::new();
+    let file = perpetual("Serial number,License,Quantity,Maintenance\nPAK-1,X,5,2031-06-30");
+    assert_eq!(send(&shop, file, &[], false).preview[0].maintenance_until.as_deref(), Some("2031-06-30"));
+    let old = shop.ask(json!("old-licenses")).unwrap();
+    assert_eq!(old[0]["becomes"][0]["policy"]["maintenance_until"], "2031-06-30");
+}
+
+#[test]
+fn the_stated_billing_period_decides_when_products_stop() {
+    let shop = Shop::new();
+    let sell = |rows: &[&str]| {
+        let rows = rows.iter().map(|row| format!("{row},X,1,2030-12-31")).collect::<Vec<_>>().join("\n");
+        send(
+            &shop,
+            format!("Customer,Subscription ID,Interval,Interval Count,License,Quantity,End\n{rows}"),
+            &[],
+            false,
+        )
+    };
+    for row in ["A,sub_a,week,1", "A,sub_a,month,6", "A,sub_a,year,2"] {
+        has_errors(&sell(&[row]), &["row 2, column C (Interval): "]);
+    }
+    has_errors(&sell(&["A,sub_a,month,", "A,sub_a,year,"]), &["row 3, column C (Interval): row 2 has the same"]);
+    assert!(sell(&["A,sub_a,month,1", "B,sub_b,month,12", "C,sub_c,Annual,", "D,sub_d,,"]).imported);
+    assert_eq!(stop(&shop, "sub_a"), "2031-01-31");
+    assert!(stop(&shop, "sub_b") > stop(&shop, "sub_a"));
+    assert_eq!(stop(&shop, "sub_b"), stop(&shop, "sub_c"));
+    assert_eq!(stop(&shop, "sub_b"), stop(&shop, "sub_d"));
+}
+
+#[test]
+fn a_trial_needs_an_end_and_has_no_grace_period() {
+    let shop = Shop::new();
+    let sell = |rows: &str| send(&shop, format!("Customer,Reference,License,Quantity,End,Status\n{rows}"), &[], false);
+    for end in ["", "perpetual"] {
+        has_errors(&sell(&format!("A,A,X,1,{end},trial")), &["row 2, column E (End): a trial needs an end"]);
+    }
+    assert!(sell("A,A,X,1,2030-01-31,trial\nB,B,X,1,2030-01-31,Trialing\nC,C,X,1,2030-01-31,in_trial").imported);
+    assert_eq!(["A", "B", "C"].map(|trial| stop(&shop, trial)), ["2030-02-01"; 3]);
+}
+
+#[test]
+fn a_customer_needs_a_name_if_the_file_has_names() {
+    let shop = Shop::new();
+    for row in [",cus_1,,X,1,", ",,ann@example.com,X,1,", ",cus_1,,X,1,PAK-1"] {
+        let file = perpetual(&format!("Customer,External ID,Email,License,Quantity,Serial number\n{row}"));
+        has_errors(&send(&shop, file, &[], false), &["row 2, column A (Customer): the customer is missing"]);
+    }
+    assert_eq!(preview(&shop, perpetual("External ID,License,Quantity\ncus_1,X,1"), &[])[0]["smart_account"], "cus_1");
+}
+
+#[test]
+fn a_subscription_column_is_the_reference_only_if_it_has_ids_and_no_rival() {
+    let shop = Shop::new();
+    for (titles, cells, reference) in [
+        ("Subscription", "sub_1", json!("sub_1")),
+        ("Subscription", "Gold", Value::Null),
+        ("Subscription ID,Invoice", "sub_1,INV-1", json!("INV-1")),
+    ] {
+        let file = perpetual(&format!("Customer,License,Quantity,{titles}\nA,X,1,{cells}"));
+        assert_eq!(preview(&shop, file, &[])[0]["reference"], reference);
+    }
+}
+
+#[test]
+fn columns_that_were_not_read_before_sell_nothing_again() {
+    let shop = Shop::new();
+    let file = "Customer,License,Quantity,End,Subscription ID,Status,Maintenance,Interval\n\
+                Example,X,1,perpetual,sub_1,active,2031-06-30,\n\
+                Example,X,2,2030-12-31,sub_1,trialing,2031-06-30,month";
+    let unread = ["Subscription ID=ignore", "Status=ignore", "Maintenance=ignore", "Interval=ignore"];
+    assert!(send(&shop, file, &unread.map(|answer| ("column", answer)), false).imported);
+    shop.act("change", "ord_1", json!({"quantity": 5})).unwrap();
+    let report = send(&shop, file, &[("similar", "add")], false);
+    adds_nothing(&report, 2);
+    assert!(report.notes.concat().contains("row 2, so its maintenance date is not imported"), "{report:#?}");
+    assert_eq!(shop.has(["2030-06-01"]), [7]);
+}
+
+#[test]
+fn each_sale_is_announced_unless_the_file_is_too_large() {
+    let shop = Shop::new();
+    let sell = |name: &str, count: usize| {
+        let rows: String = (0..count).map(|n| format!("{name} {n},,,X,,1,,2030-12-31,\n")).collect();
+        import(&shop, &rows)
+    };
+    assert!(sell("Few", 2).notes.is_empty());
+    assert_eq!(shop.events("order-added").len(), 2);
+    assert!(sell("Many", 1_001).notes[0].contains("webhooks get only the event \"imported\""));
+    assert_eq!([shop.events("order-added").len(), shop.events("imported").len()], [2, 2]);
 }

@@ -161,7 +161,7 @@ made = add_a_customer.sync(client=client, body=NewCustomer(name="New", virtual_a
 order = AddOrder(smart_account="New", virtual_account="A", lines=[NewLine(tag="BASE", quantity=3, days=30)])
 assert [add_an_order.sync(client=client, body=order, idempotency_key="1").order.repeated for _ in "12"] == [False, True]
 assert add_an_order.sync(client=client, body=order, if_match='"old"').code == "changed"
-import_a_spreadsheet.sync(client=client, body=File(io.BytesIO(b"Customer,License,Quantity\nNew,BASE,4")))
+import_a_spreadsheet.sync(client=client, body=File(io.BytesIO(b"Customer,License,Quantity,Days\nNew,BASE,4,30")))
 [account] = show_a_customer.sync(made.id, client=client).customer.accounts
 print(account.purchased["BASE"], list_events.sync(client=client, after=1).events[-1].kind)
 "#;

@@ -13,12 +13,13 @@ use input::shell::word;
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
 
-/// Import customers, orders and legacy licenses from a spreadsheet. The import is atomic and skips rows that were
+/// Import customers, subscriptions and legacy licenses from a spreadsheet. The import is atomic and skips rows that were
 /// already imported.
 ///
 /// The columns are Customer, Virtual account, Reference, License, License name, Quantity, First day, Last day, Days,
-/// Months, Years, Billing, Serial number, SHA-256, Status, External ID, Contact, Customer ID and Virtual account ID. A
-/// row with a license is a line of an order, or with a serial number a legacy license.
+/// Months, Years, Maintenance until, Billing period, Interval count, Billing, Serial number, SHA-256, Status, External
+/// ID, Contact, Customer ID and Virtual account ID. A row with a license is an item of a subscription, or with a serial
+/// number a legacy license. It needs a length, a last day, or the word "perpetual" as its last day.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
   licraft central import orders.csv --dry-run
@@ -44,7 +45,7 @@ pub struct Args {
     /// Whether the hidden and filtered rows of a workbook are imported (sell) or left out (skip).
     #[arg(long, value_name = "ACTION", value_parser = ["sell", "skip"])]
     hidden: Option<String>,
-    /// Whether rows that resemble existing orders are new purchases (add) or duplicates (skip).
+    /// Whether rows that resemble existing subscriptions are new purchases (add) or duplicates (skip).
     #[arg(long, value_name = "ACTION", value_parser = ["add", "skip"])]
     similar: Option<String>,
     /// Map a column title to a known column, or skip it with TITLE=ignore; may be repeated.
@@ -155,6 +156,7 @@ fn row(row: &PreviewRow, format: Format) -> Row {
         .with("quantity", cell(row.quantity))
         .with("firstDay", json!(row.first_day))
         .with("lastDay", if perpetual && format == Format::Table { cell("perpetual") } else { json!(row.last_day) })
+        .with("maintenanceUntil", json!(row.maintenance_until))
 }
 
 /// With the names as all commands write them.

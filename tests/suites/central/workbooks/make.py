@@ -20,7 +20,8 @@ def table(book, name, rows):
 for year in (1900, 1904):
     with xlsxwriter.Workbook(f"dates-{year}.xlsx", {**DATES, "date_1904": year == 1904}) as book:
         book.add_worksheet("Empty")
-        sheet = table(book, "Orders", [["Müller", "X", 1200, END], ["B", "X", None, "31.12.2040"], ["C", "X", 1]])
+        rows = [["Müller", "X", 1200, END], ["B", "X", None, "31.12.2040"], ["C", "X", 1, "perpetual"]]
+        sheet = table(book, "Orders", rows)
         sheet.write_formula("C3", "=0.3/0.1", None, 2.999999999999999)
         sheet.write_blank("XFD1048576", None, book.add_format({"bold": True}))
         table(book, "Old", [["Hidden", "X", 1]]).hide()
