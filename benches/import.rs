@@ -1,4 +1,5 @@
 //! The time of an import of 10,000 rows against 1,000, each into a new central: `cargo bench --bench import`.
+//! Words after `--` select the shapes that have one of them in their name.
 //!
 //! The sizes take turns, and the best of five counts. The CPU time leaves out the disk's sync, which is the same for
 //! both and would flatter the ratio.
@@ -20,19 +21,20 @@ const TOO_MANY: &str = "one customer, a license for each row";
 type Row = fn(usize) -> String;
 
 /// Shapes that have a limit reach it with 10,000 rows.
-const SHAPES: [(&str, Row); 12] = [
+const SHAPES: [(&str, Row); 13] = [
     ("a customer for each row", |n| format!("Customer {n};INV-{n};L{};Base;5;13.01.2020;31.12.2999;", n % 20)),
     ("one customer, running terms", |n| format!("One;INV-{n};L{};Base;5;13.01.2020;31.12.2999;", n % 20)),
     ("one customer, ended terms", |n| format!("One;INV-{n};L;Base;5;13.01.2020;31.12.2020;")),
-    ("one customer, no references", |n| format!("One;;L;Base;{};;;", n % 50 + 1)),
-    ("old licenses", |n| format!(";;L;Base;5;;;PAK-{n}")),
+    ("one customer, no references", |n| format!("One;;L;Base;{};;perpetual;", n % 50 + 1)),
+    ("old licenses", |n| format!(";;L;Base;5;;perpetual;PAK-{n}")),
     ("one customer, many virtual accounts", |n| format!("One;INV-{n};L;Base;5;;31.12.2999;;Site {}", n / 10)),
     ("one customer, many licenses", |n| format!("One;INV-{n};L{};Base;5;;31.12.2999;", n / 17)),
     ("a license for each row", |n| format!("Customer {n};INV-{n};L{n};Base;5;;31.12.2999;")),
+    ("twenty customers, a new tag in each row", |n| format!("Customer {};INV-{n};L{n};Base;5;;31.12.2999;", n % 20)),
     ("one name, an id for each row", |n| format!("One;INV-{n};L;Base;5;;31.12.2999;;;cus_{n}")),
     (TOO_MANY, |n| format!("One;INV-{n};L{n};Base;5;;31.12.2999;")),
     ("ten orders with many lines", |n| format!("One;INV-{};L{};Base;{};;31.12.2999;", n % 10, n % 20, n + 1)),
-    ("ten old licenses with many lines", |n| format!(";;L{};Base;5;;;PAK-{}", n / 10, n % 10)),
+    ("ten old licenses with many lines", |n| format!(";;L{};Base;5;;perpetual;PAK-{}", n / 10, n % 10)),
 ];
 
 /// Seconds on the clock and of the CPU: for the import, and then for its repeat.
@@ -54,7 +56,11 @@ fn measure((name, row): (&str, Row), rows: usize) -> anyhow::Result<Vec<f64>> {
 
 fn main() -> anyhow::Result<()> {
     println!("| rows | 1,000 | 10,000 | ratio | of CPU | of a repeat | of its CPU |\n|{}", "---|".repeat(7));
+    let words: Vec<_> = std::env::args().skip(1).filter(|word| !word.starts_with('-')).collect();
     for (name, row) in SHAPES {
+        if !words.is_empty() && !words.iter().any(|word| name.contains(word.as_str())) {
+            continue;
+        }
         let mut best = [[f64::MAX; 4]; 2];
         for _ in 0..ROUNDS {
             for (best, rows) in best.iter_mut().zip([1_000, 10_000]) {
