@@ -43,7 +43,11 @@ impl Central {
         let name = action.subject()?;
         let is_named = |order: &OrderRecord| order.id() == name || order.reference.as_deref() == Some(name);
         let order = self.book.orders().iter().position(is_named)?;
-        Some(if matches!(action, OrderAction::Subscription(..)) { self.book.first_order(order) } else { order })
+        Some(if matches!(action, OrderAction::Subscription(..) | OrderAction::Set(..)) {
+            self.book.first_order(order)
+        } else {
+            order
+        })
     }
 
     /// Central after the request.
@@ -51,12 +55,12 @@ impl Central {
         let mut next = self.clone();
         let mut context = Context { now, actor: "billing", last_order_number: &mut next.last_order_number };
         match request {
-            Request::Book(action, is_final) => {
+            Request::Book(action) => {
                 let action = serde_json::from_value(action.clone()).unwrap();
                 if let OrderAction::Set(_, state) = &action {
                     state.check(now)?;
                 }
-                next.book.book(&action, self.find(&action), *is_final, &mut next.catalog, &mut context)?;
+                next.book.book(&action, self.find(&action), &mut next.catalog, &mut context)?;
             }
             Request::Entitle(license) => {
                 next.book.entitle(serde_json::from_value(license.clone()).unwrap(), &mut next.catalog, &mut context)?;
@@ -75,6 +79,13 @@ impl Central {
         quantities
     }
 
+    /// By tag, the day on which products stop. `None`: never.
+    fn stops(&self, now: Millis) -> BTreeMap<String, Option<Day>> {
+        let tags = TAGS.map(String::from);
+        let holdings = self.book.holdings(&tags.each_ref(), now);
+        holdings.into_iter().map(|holding| (holding.tag, holding.products_stop)).collect()
+    }
+
     /// What the customer's server is told about each license.
     fn purchased(&self, at: Millis) -> Vec<u64> {
         let licenses = self.book.licenses(at);
@@ -84,15 +95,49 @@ impl Central {
 }
 
 /// "`items` lists all licenses of the subscription", and "`paid_until` is the last paid day".
-fn assert_has_state(central: &Central, first: usize, state: &SubscriptionState, now: Millis) {
+fn assert_has_state(central: &Central, first: usize, state: &SubscriptionState, now: Millis, latest_start: Millis) {
     let gives_licenses = matches!(state.status, SubscriptionStatus::Trial | SubscriptionStatus::Active);
     let items: BTreeMap<_, _> = state.items.iter().map(|item| (item.tag.clone(), item.quantity)).collect();
     let end = state.paid_until.map_or(Millis(u64::MAX), Day::end);
     for days in [0, 1, 13, 29, 59, 364, 1_000] {
         let at = now.plus(days * Millis::DAY);
+        // "The first day applies only to what is not yet ordered", and a future subscription keeps its own.
+        if gives_licenses && at < latest_start {
+            continue;
+        }
         let expected = if gives_licenses && at < end { items.clone() } else { BTreeMap::new() };
         assert_eq!(central.of_subscription(first, at), expected, "{days} days later: {}", terms(central, first));
     }
+}
+
+/// "A later paid day never makes products stop earlier", whatever the billing period.
+fn assert_extension_stops_no_earlier(central: &Central, set: &Value, paid_until: Day, now: Millis) {
+    for (days, period) in [(1, "monthly"), (14, "monthly"), (14, "yearly")] {
+        let mut later = set.clone();
+        later["set"][1]["paid_until"] = json!(Day::of(paid_until.start().plus(days * Millis::DAY)));
+        later["set"][1]["billing_period"] = json!(period);
+        let extended = central.after(&Request::Book(later), now).unwrap().stops(now);
+        for (tag, stop) in central.stops(now) {
+            let is_earlier = stop
+                .zip(extended[&tag])
+                .is_some_and(|(before, after)| after < before.max(Day::of(now)) && before > Day::of(now));
+            assert!(
+                !is_earlier,
+                "{tag} stops on {:?} instead of {stop:?}, after {days} days, {period}",
+                extended[&tag]
+            );
+        }
+    }
+}
+
+/// "A row opens the form with its state": saving it changes nothing of today.
+fn assert_form_keeps_today(central: &Central, first: usize, now: Millis) {
+    let state = central.book.state_of(first, now);
+    let request = Request::Book(json!({"set": [central.book.orders()[first].id(), state]}));
+    let Ok(saved) = central.after(&request, now) else { return };
+    let (before, after) = (central.of_subscription(first, now), saved.of_subscription(first, now));
+    let keeps = |(tag, quantity): (&String, &u64)| after.get(tag) >= Some(quantity);
+    assert!(before.iter().all(keeps), "{before:?} became {after:?} by {state:?}: {}", terms(central, first));
 }
 
 /// The terms of a subscription, for the message of a failure.
@@ -116,7 +161,7 @@ fn live(seed: u64, seen: &mut BTreeMap<&'static str, u64>) {
     for _ in 0..REQUESTS {
         let request = vendor.next(&Vec::from_iter(central.book.orders().iter().map(OrderRecord::id)));
         let now = vendor.now;
-        let (Request::Book(json, _) | Request::Entitle(json)) = &request;
+        let (Request::Book(json) | Request::Entitle(json)) = &request;
         println!("seed {seed}, {} ({}): {json}", now.day(), now.0);
         central = checked(central, &request, now, seen);
     }
@@ -131,8 +176,16 @@ fn checked(central: Central, request: &Request, now: Millis, seen: &mut BTreeMap
     let stored = serde_json::to_string(next.book.orders()).unwrap();
     assert_eq!(serde_json::from_str::<Vec<OrderRecord>>(&stored).unwrap(), next.book.orders());
 
-    if let Request::Book(action, _) = request {
-        let action: OrderAction = serde_json::from_value(action.clone()).unwrap();
+    let subscriptions = next.book.subscription_orders();
+    let mut listed = subscriptions.concat();
+    listed.sort_unstable();
+    assert_eq!(listed, Vec::from_iter(0..next.book.orders().len()), "each order is in one subscription");
+
+    if let Request::Book(json) = request {
+        let action: OrderAction = serde_json::from_value(json.clone()).unwrap();
+        if let Some(order) = next.find(&action) {
+            assert_form_keeps_today(&next, next.book.first_order(order), now);
+        }
         if is_about_the_future(&action) {
             count("change");
             for days in [0, 1, 10, 45] {
@@ -145,7 +198,18 @@ fn checked(central: Central, request: &Request, now: Millis, seen: &mut BTreeMap
             && state.event_time.is_none()
         {
             count("state");
-            assert_has_state(&next, next.find(&action).unwrap(), state, now);
+            let first = next.find(&action).unwrap();
+            let known = central.book.orders().get(first).into_iter().flat_map(|order| &order.lines);
+            let known = known.flat_map(|item| central.book.series(item)).map(|(_, line)| line);
+            let has_begun = known.clone().all(|line| line.is_void() || line.start <= now)
+                || known.clone().all(|item| central.book.series(item).any(|(_, line)| line.granted(now) > 0));
+            let starts = known.filter(|line| !has_begun && !line.is_void()).map(|line| line.start);
+            let latest_start = state.first_day.map(Day::start).or(starts.max()).unwrap_or(now);
+            assert_has_state(&next, first, state, now, latest_start);
+            if let Some(paid_until) = state.paid_until.filter(|_| state.status == SubscriptionStatus::Active) {
+                count("extension");
+                assert_extension_stops_no_earlier(&next, json, paid_until, now);
+            }
             let repeated = next.after(request, now).unwrap();
             assert_eq!(repeated.book.news(&next.book), [""; 0], "a repeated state changes nothing");
         }
@@ -157,7 +221,7 @@ fn checked(central: Central, request: &Request, now: Millis, seen: &mut BTreeMap
 fn set_in_turn(states: &[(u64, Value)]) {
     let (mut central, mut seen) = (Central::new(), BTreeMap::new());
     for (hour, state) in states {
-        let request = Request::Book(json!({"set": ["sub_1", state]}), false);
+        let request = Request::Book(json!({"set": ["sub_1", state]}));
         central = checked(central, &request, Millis(21_915 * Millis::DAY + hour * 3_600_000), &mut seen);
     }
     assert_eq!(seen["state"], states.len() as u64, "a state was refused");
@@ -181,11 +245,8 @@ fn every_way_to_sell_keeps_the_invariants_and_the_promises_of_the_manual() {
         setting("LICRAFT_ORDERS_SEEDS", if std::env::var_os("LICRAFT_TEST_ALL").is_some() { 5_000 } else { 200 });
     let mut seen = BTreeMap::new();
     (first..first + seeds).for_each(|seed| live(seed, &mut seen));
-    // Rare: a state that ends is repeated after two items have had one license.
-    live(5_974, &mut seen);
-    // Rare: a cancellation is withdrawn after its days were sold again.
-    live(2_475, &mut seen);
-    // Rare: a state has the license to which an item is to change at its renewal.
-    live(2_917, &mut seen);
-    assert!(seeds < 4 || ["change", "state"].iter().all(|what| seen[what] > seeds), "too little happened: {seen:?}");
+    assert!(
+        seeds < 4 || ["change", "state", "extension"].iter().all(|what| seen[what] > seeds),
+        "too little happened: {seen:?}"
+    );
 }

@@ -1,4 +1,4 @@
-//! Random requests of all four ways to sell, as the JSON that programs send.
+//! Random requests of all ways to sell, as the JSON that programs send.
 
 use license::Millis;
 use rand::rngs::StdRng;
@@ -12,8 +12,8 @@ const DAY: u64 = Millis::DAY;
 pub const START: Millis = Millis(21_915 * DAY + 9 * HOUR);
 
 pub enum Request {
-    /// An `OrderAction`, and whether what it takes away is final.
-    Book(Value, bool),
+    /// An `OrderAction`.
+    Book(Value),
     /// A `SetLicense`.
     Entitle(Value),
 }
@@ -98,20 +98,30 @@ impl Vendor {
             "perpetual": perpetual,
             "ends": self.random.random_bool(0.15),
             "event_time": self.event_time(),
+            "first_day": self.sometimes(0.15, |vendor| vendor.day(&[-10, 0, 5, 40])),
+            "maintenance_until": self.sometimes(0.1, |vendor| vendor.day(&[-10, 365])),
+            "billing_period": self.billing_period(),
         })
+    }
+
+    fn billing_period(&mut self) -> Value {
+        self.sometimes(0.4, |vendor| json!(vendor.pick(&["monthly", "monthly", "yearly"])))
     }
 
     fn sale(&mut self) -> Value {
         let lines = (0..self.pick(&[1, 1, 2])).map(|_| {
+            let perpetual = self.random.random_bool(0.1);
             let line = json!({
+                "perpetual": perpetual,
                 "tag": self.pick(&TAGS),
                 "quantity": self.quantity(),
                 "first_day": self.sometimes(0.3, |vendor| vendor.day(&[-10, 0, 5, 40])),
                 "policy": self.policy(),
             });
-            if self.random.random_bool(0.1) { line } else { self.with_length(line) }
+            if perpetual { line } else { self.with_length(line) }
         });
-        json!({"smart_account": "Example", "virtual_account": "Default", "lines": Vec::from_iter(lines)})
+        let lines = Vec::from_iter(lines);
+        json!({"smart_account": "Example", "virtual_account": "Default", "lines": lines, "billing_period": self.billing_period()})
     }
 
     fn renewal(&mut self, mut request: Value) -> Value {
@@ -120,12 +130,10 @@ impl Vendor {
         self.with_length(request)
     }
 
-    /// Returns the event, and whether it can be final.
-    fn event(&mut self, line: Value) -> (Value, bool) {
+    fn event(&mut self, line: Value) -> Value {
         let mut event = json!({"event_time": self.event_time(), "line": line});
         let name = self.pick(&["renew", "renew", "change", "change", "cancel", "reactivate", "suspend", "resume"]);
-        let can_be_final = matches!(name, "change" | "cancel");
-        if can_be_final {
+        if matches!(name, "change" | "cancel") {
             match self.random.random_range(0..4) {
                 0 => event["at_term_end"] = json!(true),
                 1 => event["from"] = self.day(&[-3, 5, 45]),
@@ -138,17 +146,19 @@ impl Vendor {
             "change" => event["quantity"] = self.quantity(),
             _ => {}
         }
-        (json!({name: event}), can_be_final)
+        json!({name: event})
     }
 
     fn entitlement(&mut self) -> Value {
+        let last_day = self.sometimes(0.8, Self::last_day);
         json!({
             "smart_account": "Example",
             "virtual_account": "Default",
             "tag": self.pick(&TAGS),
             "quantity": self.pick(&[0, 3, 5, 20]),
             "first_day": self.sometimes(0.3, |vendor| vendor.day(&[-30, -1, 10])),
-            "last_day": self.sometimes(0.8, Self::last_day),
+            "perpetual": last_day.is_null() && self.random.random_bool(0.7),
+            "last_day": last_day,
             "policy": self.policy(),
         })
     }
@@ -157,29 +167,27 @@ impl Vendor {
     pub fn next(&mut self, orders: &[String]) -> Request {
         self.now = self.now.plus(self.pick(&[0, 1_000, HOUR, HOUR, DAY, 5 * DAY, 15 * DAY, 30 * DAY]));
         if self.random.random_bool(self.share_of_states) {
-            return Request::Book(json!({"set": [self.pick(&["sub_1", "sub_1", "sub_2"]), self.state()]}), false);
+            // A state also takes over what another way has sold.
+            let id = self.pick(&["sub_1", "sub_1", "sub_2", orders.last().map_or("sub_1", String::as_str)]);
+            return Request::Book(json!({"set": [id, self.state()]}));
         }
         let kind = if orders.is_empty() { 0 } else { self.random.random_range(0..16) };
         if kind == 0 {
-            return Request::Book(json!({"add": self.sale()}), false);
+            return Request::Book(json!({"add": self.sale()}));
         }
         let order = self.pick(&orders[orders.len().saturating_sub(4)..]);
         let line = self.sometimes(0.5, |vendor| json!(vendor.pick(&[1, 1, 2])));
         let from = self.sometimes(0.4, |vendor| vendor.day(&[0, 5, 45]));
-        let is_final = self.random.random_bool(0.4);
         match kind {
             1 | 2 => Request::Entitle(self.entitlement()),
-            3 | 4 => Request::Book(json!({"renew": [order, self.renewal(json!({"line": line}))]}), false),
+            3 | 4 => Request::Book(json!({"renew": [order, self.renewal(json!({"line": line}))]})),
             5 => {
                 let change = json!({"line": line, "from": from, "quantity": self.quantity()});
-                Request::Book(json!({"change": [order, change]}), is_final)
+                Request::Book(json!({"change": [order, change]}))
             }
-            6 => Request::Book(json!({"change": [order, {"line": line, "last_day": self.last_day()}]}), false),
-            7 => Request::Book(json!({"cancel": [order, {"line": line, "from": from}]}), is_final),
-            _ => {
-                let (event, can_be_final) = self.event(line);
-                Request::Book(json!({"subscription": [order, event]}), can_be_final && is_final)
-            }
+            6 => Request::Book(json!({"change": [order, {"line": line, "last_day": self.last_day()}]})),
+            7 => Request::Book(json!({"cancel": [order, {"line": line, "from": from}]})),
+            _ => Request::Book(json!({"subscription": [order, self.event(line)]})),
         }
     }
 }
