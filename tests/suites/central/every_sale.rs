@@ -40,7 +40,7 @@ fn list(shop: &Shop) -> Vec<Value> {
 
 /// The subscriptions in Renewals with their last days, and whether only their maintenance ends.
 fn renewals(shop: &Shop) -> Value {
-    let ending = shop.sales(json!({"renewals": {"days": 90}})).unwrap()["renewals"]["ending"].take();
+    let ending = shop.sales(json!({"renewals": {"days": 90}})).unwrap()["ending"].take();
     ending
         .as_array()
         .unwrap()
@@ -226,6 +226,8 @@ fn only_the_stated_period_makes_a_subscription_monthly() {
     assert!(stop(&year) == "2031-05-31" && year.quote.unwrap().warnings.concat().contains("billed monthly"));
     let corrected = with(state(5, "2031-04-30"), json!({"billing_period": "yearly"}));
     assert_eq!(stop(&set(&shop, "S", corrected).unwrap()), "2031-07-30");
+    let late = json!({"last_day": "2030-05-31", "billing_period": "monthly", "event_time": "2030-01-09T00:00:00Z"});
+    assert_eq!(stop(&verb(&shop, "S", "renew", late)), "2031-07-30");
 }
 
 #[test]

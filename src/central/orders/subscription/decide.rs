@@ -140,21 +140,25 @@ impl Update<'_, '_> {
         Ok(())
     }
 
-    /// Lets `decisions` sell terms of this billing period. A new period also applies to the last term of each item.
+    /// Lets `decisions` sell terms of this billing period. A new period also applies to the last terms of `items`.
     pub(super) fn billed(
         &mut self,
         period: Option<BillingPeriod>,
+        items: &[LineId],
         decisions: impl FnOnce(&mut Self) -> Result<()>,
     ) -> Result<()> {
-        let is_new = period.is_some_and(|period| self.book.set_billing_period(self.first, period, self.context));
+        let is_late =
+            self.newer(self.newest_time()).is_some() && self.book.orders()[self.first].billing_period.is_some();
+        let is_new =
+            !is_late && period.is_some_and(|period| self.book.set_billing_period(self.first, period, self.context));
         decisions(self)?;
         if period.is_none() {
             self.warn_of_long_month();
         }
         if is_new {
             let kind = self.book.orders()[self.first].term_kind();
-            for item in self.book.items(self.first) {
-                self.edit_silently(self.book.newest(item), Edit::Replace(Replacement::Kind(kind)));
+            for item in items {
+                self.edit_silently(self.book.newest(*item), Edit::Replace(Replacement::Kind(kind)));
             }
         }
         Ok(())

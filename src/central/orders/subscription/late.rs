@@ -34,21 +34,27 @@ pub(super) struct QuantityEvent {
 }
 
 impl Update<'_, '_> {
-    /// Whether the state is newer than all earlier states and events. If so, it is recorded.
-    pub(super) fn takes(&mut self, state: &SubscriptionState) -> bool {
+    /// The time of the newest state or event of the subscription.
+    pub(super) fn newest_time(&self) -> Option<Millis> {
         let order = &self.book.orders()[self.first];
         let of_items = order.subscription.values().flat_map(|item| {
             let of_parts = [item.license_time, item.cancellation_time, item.suspension_time];
             item.quantities.iter().map(|event| event.time).chain(of_parts.into_iter().flatten())
         });
-        let newest = of_items.chain(order.newest_state.as_ref().map(|rank| rank.time)).max();
+        of_items.chain(order.newest_state.as_ref().map(|rank| rank.time)).max()
+    }
+
+    /// Whether the state is newer than all earlier states and events. If so, it is recorded.
+    pub(super) fn takes(&mut self, state: &SubscriptionState) -> bool {
+        let newest = self.newest_time();
         self.event_time = state.event_time;
         let rank = state.rank(self.time_after(newest));
         if let Some(newest) = self.newer(newest) {
             self.warn_outdated(newest);
             return false;
         }
-        if state.event_time.is_some() && order.newest_state.as_ref().is_some_and(|known| rank < *known) {
+        let known = self.book.orders()[self.first].newest_state.as_ref();
+        if state.event_time.is_some() && known.is_some_and(|known| rank < *known) {
             self.warn("Another state with the same event time overrides this one.".into());
             return false;
         }
@@ -98,7 +104,7 @@ impl Update<'_, '_> {
     }
 
     /// `time`, if this event is older.
-    fn newer(&self, time: Option<Millis>) -> Option<Millis> {
+    pub(super) fn newer(&self, time: Option<Millis>) -> Option<Millis> {
         time.filter(|time| self.event_time.is_some_and(|own| own < *time))
     }
 

@@ -22,7 +22,7 @@ impl Update<'_, '_> {
             return Ok(());
         }
         let now = self.context.now;
-        self.billed(state.billing_period, |update| {
+        self.billed(state.billing_period, &self.book.items(self.first), |update| {
             // Without lines, a new subscription could not show that it is suspended.
             let is_new_and_withheld = state.status == SubscriptionStatus::Suspended
                 && state.paid_until.is_some()

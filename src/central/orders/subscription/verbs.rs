@@ -62,8 +62,8 @@ impl Update<'_, '_> {
             (Span::Lasting(length), Some(start)) => length.end(start)?,
             _ => paid.end(),
         };
-        self.billed(request.billing_period, |update| {
-            items.into_iter().try_for_each(|item| {
+        self.billed(request.billing_period, &items, |update| {
+            items.iter().try_for_each(|&item| {
                 // Only a payment for later days overrides a cancellation.
                 let is_known = end.is_some() && end <= update.paid_until(item);
                 let ending = (!is_known).then_some(Ending::GoesOn);
