@@ -18,7 +18,15 @@ fn edition(name: &str) -> PolicyChange {
 
 impl Rig {
     fn sell(&self, reference: &str, quantity: u64, days: Option<u64>, policy: PolicyChange) {
-        let line = NewLine { tag: CAD.into(), name: Some(CAD.into()), quantity, days, policy, ..NewLine::default() };
+        let line = NewLine {
+            tag: CAD.into(),
+            name: Some(CAD.into()),
+            quantity,
+            days,
+            perpetual: days.is_none(),
+            policy,
+            ..NewLine::default()
+        };
         self.order(purchase(reference, vec![line]));
         self.synchronize();
     }

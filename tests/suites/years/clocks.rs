@@ -15,11 +15,12 @@ fn site() -> Rig {
     let strict =
         PolicyChange { over_use: Some(OverUse::Refuse), grace_days: Some(Grace::Days(0)), ..PolicyChange::default() };
     let floating = PolicyChange { lease_seconds: Some(600), borrow_days: Some(30), ..strict.clone() };
-    let line = |tag: &str, days, policy| NewLine {
+    let line = |tag: &str, days: Option<u64>, policy| NewLine {
         tag: tag.into(),
         name: Some(tag.into()),
         quantity: 2,
         days,
+        perpetual: days.is_none(),
         policy,
         ..NewLine::default()
     };

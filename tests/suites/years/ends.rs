@@ -3,7 +3,7 @@
 use super::rig::{Product, Rig, counts, purchase, time};
 use super::{DAY, HOUR, START};
 use agent::{Call, DenialCause};
-use central::admin::{Booking, CancelOrder, Day, NewLine, OrderAction};
+use central::admin::{Booking, CancelOrder, Day, NewLine, OrderAction, Request, SetLicense};
 use license::{AlertKind, Command, Millis, Severity};
 use serde_json::{Value, json};
 use std::sync::Arc;
@@ -23,7 +23,18 @@ fn site() -> Rig {
 /// `quantity` of each license, paid until the day before `end`.
 fn state(status: &str, quantity: u64, end: u64) -> Value {
     let items = TAGS.map(|tag| json!({"tag": tag, "quantity": quantity}));
-    json!({"customer_name": "Example", "status": status, "items": items, "paid_until": Day::before(Millis(START + end * DAY))})
+    json!({"customer_name": "Example", "status": status, "items": items, "paid_until": last_day(end)})
+}
+
+/// The same for an active subscription that is billed monthly.
+fn monthly(quantity: u64, end: u64) -> Value {
+    let mut state = state("active", quantity, end);
+    state["billing_period"] = "monthly".into();
+    state
+}
+
+fn last_day(end: u64) -> Day {
+    Day::before(Millis(START + end * DAY))
 }
 
 fn ending(mut state: Value) -> Value {
@@ -89,29 +100,35 @@ impl Rig {
 
 #[test]
 fn products_stop_on_the_day_that_the_manual_names() {
-    let (trial, active) = (|end| state("trial", 5, end), |end| state("active", 5, end));
+    let trial = |end| state("trial", 5, end);
+    let active = |end| state("active", 5, end);
+    let month = |end| monthly(5, end);
     let stories = [
-        ("a late month has 30 days", vec![(0, active(30)), (29, active(60))], 90),
+        ("a late month has 30 days", vec![(0, month(30)), (29, month(60))], 90),
+        ("the billing period is remembered", vec![(0, month(30)), (29, active(60))], 90),
+        ("a month without a billing period has 90", vec![(0, active(30))], 120),
         ("a late year has 90", vec![(0, active(365))], 455),
+        ("a short extension of a year has 90", vec![(0, active(365)), (300, active(379))], 469),
         ("a trial ends on its day", vec![(0, trial(14))], 14),
         (
             "also after an extension and an upgrade",
             vec![(0, trial(14)), (5, trial(21)), (9, state("trial", 9, 21))],
             21,
         ),
-        ("a payer after a long trial has grace", vec![(0, trial(30)), (29, active(60))], 90),
-        ("a failed first charge is no payment", vec![(0, trial(14)), (13, active(44)), (13, active(14))], 14),
-        ("a failed renewal is a late payment", vec![(0, active(30)), (29, active(60)), (31, active(30))], 60),
-        ("a cancellation is final", vec![(0, active(30)), (29, active(60)), (40, ending(active(60)))], 60),
-        ("unless it is withdrawn", vec![(0, ending(active(30))), (20, active(30))], 60),
+        ("a payer after a long trial has grace", vec![(0, trial(30)), (29, month(60))], 90),
+        ("a failed first charge is no payment", vec![(0, trial(14)), (13, month(44)), (13, month(14))], 14),
+        ("a failed renewal is a late payment", vec![(0, month(30)), (29, month(60)), (31, month(30))], 60),
+        ("a cancellation is final", vec![(0, month(30)), (29, month(60)), (40, ending(month(60)))], 60),
+        ("unless it is withdrawn", vec![(0, ending(month(30))), (20, month(30))], 60),
         (
             "a refund ends the grace of the month before",
-            vec![(0, active(30)), (29, active(60)), (35, state("cancelled", 5, 60))],
+            vec![(0, month(30)), (29, month(60)), (35, state("cancelled", 5, 60))],
             35,
         ),
-        ("a cancellation ends a running grace period", vec![(0, active(30)), (40, state("cancelled", 5, 30))], 40),
-        ("a suspension has no grace", vec![(0, active(30)), (10, state("suspended", 5, 30))], 10),
-        ("a month after a year has 30 days", vec![(0, active(365)), (364, active(395))], 425),
+        ("a cancellation ends a running grace period", vec![(0, month(30)), (40, state("cancelled", 5, 30))], 40),
+        ("a suspension has no grace", vec![(0, month(30)), (10, state("suspended", 5, 30))], 10),
+        ("a month after a year leaves the year its 90 days", vec![(0, active(365)), (364, month(395))], 455),
+        ("a monthly term of any length has 30 days", vec![(0, active(365)), (364, month(395)), (394, month(456))], 486),
     ];
     for (story, states, stop) in stories {
         let mut rig = site();
@@ -144,7 +161,7 @@ fn a_refund_ends_the_count_of_a_plain_agent_and_a_reduction_does_not() {
 fn a_downgrade_is_final_while_the_rest_keeps_its_grace_period() {
     for day in [20, 35] {
         let mut rig = site();
-        rig.tell(0, state("active", 10, 30));
+        rig.tell(0, monthly(10, 30));
         let mut holders = [4, 6].map(|count| {
             let mut holder = rig.checkout();
             rig.call(&mut holder, Call::Request(counts("SEAT", count))).unwrap();
@@ -155,29 +172,87 @@ fn a_downgrade_is_final_while_the_rest_keeps_its_grace_period() {
             rig.tick();
             rig.call(holder, Call::Request(counts("SEAT", count))).unwrap();
         }
-        rig.tell(day, state("active", 4, 30));
+        rig.tell(day, monthly(4, 30));
         holders.iter_mut().for_each(|holder| rig.call(holder, Call::Renew).unwrap());
         assert_eq!(holders.each_ref().map(|holder| rig.status(holder).count("SEAT")), [4, 0], "day {day}");
         assert_eq!(rig.first_denial(day + 1, 5)[1], day + 1);
         let mut rig = site();
-        rig.tell(0, state("active", 10, 30));
-        rig.tell(day, state("active", 4, 30));
+        rig.tell(0, monthly(10, 30));
+        rig.tell(day, monthly(4, 30));
         assert_eq!(rig.first_denial(57, 4), [60; 2], "day {day}");
     }
 }
 
-#[test]
-fn the_released_calls_end_with_grace_unless_they_are_final() {
-    for (is_final, stop) in [(false, 40), (true, 10)] {
-        let mut rig = site();
-        rig.tell(0, state("active", 5, 30));
-        rig.on_day(10);
-        let action: OrderAction = serde_json::from_value(json!({"subscription": ["SUB", {"cancel": {}}]})).unwrap();
-        let mut booking = Booking::from(action);
+/// The first denials of 5 licenses, if these requests are made on day 10 of a monthly term with 30 days.
+fn first_denial_after(actions: &[Value], is_final: bool) -> [u64; 2] {
+    let mut rig = site();
+    rig.tell(0, monthly(5, 30));
+    rig.on_day(10);
+    for action in actions {
+        let mut booking = Booking::from(serde_json::from_value::<OrderAction>(action.clone()).unwrap());
         booking.options.is_final = is_final;
+        rig.tick();
         rig.order(booking);
         rig.synchronize();
-        assert_eq!(rig.first_denial(10, 5), [stop; 2]);
+    }
+    rig.first_denial(10, 5)
+}
+
+fn verb(name: &str, request: Value) -> Value {
+    json!({"subscription": ["SUB", {name: request}]})
+}
+
+#[test]
+fn every_verb_ends_without_grace_even_if_it_is_not_marked_as_final() {
+    let fewer_seats = json!({"line": 2, "quantity": 4});
+    let stories = [
+        (verb("cancel", json!({})), [10, 10]),
+        (verb("suspend", json!({})), [10, 10]),
+        (verb("change", fewer_seats.clone()), [60, 10]),
+        (json!({"cancel": ["SUB", {}]}), [10, 10]),
+        (json!({"change": ["SUB", fewer_seats]}), [60, 10]),
+    ];
+    for (action, stops) in stories {
+        for is_final in [false, true] {
+            assert_eq!(first_denial_after(std::slice::from_ref(&action), is_final), stops, "{action}");
+        }
+    }
+}
+
+#[test]
+fn entitle_cancels_and_reduces_without_grace() {
+    for quantity in [0, 4] {
+        let mut rig = site();
+        rig.tell(0, monthly(5, 30));
+        rig.on_day(10);
+        rig.ask(Request::SetLicense(SetLicense {
+            smart_account: "Example".into(),
+            virtual_account: "Site".into(),
+            tag: "SEAT".into(),
+            quantity: Some(quantity),
+            last_day: Some(last_day(30)),
+            ..SetLicense::default()
+        }));
+        rig.synchronize();
+        assert_eq!(rig.first_denial(10, 5), [60, 10], "{quantity}");
+    }
+}
+
+#[test]
+fn a_later_request_makes_an_end_final_or_takes_that_away() {
+    let plain = |name| verb(name, json!({}));
+    let renewal = |end| json!({"renew": ["SUB", {"reference": "next", "last_day": last_day(end)}]});
+    let smaller_renewal = json!({"renew": ["SUB", {"line": 2, "last_day": last_day(60), "quantity": 4}]});
+    let stories = [
+        ("a smaller renewal is a reduction", vec![smaller_renewal], [60, 30]),
+        ("a refunded renewal is final at its start", vec![renewal(60), json!({"cancel": ["next", {}]})], [30, 30]),
+        ("a resumption", vec![plain("suspend"), plain("resume")], [60, 60]),
+        ("a reactivation", vec![plain("cancel"), plain("reactivate")], [60, 60]),
+        ("a renewal continues a cancelled item", vec![plain("cancel"), renewal(40)], [70, 70]),
+        ("days that are already ordered change nothing", vec![renewal(20)], [60, 60]),
+    ];
+    for (story, actions, stops) in stories {
+        assert_eq!(first_denial_after(&actions, false), stops, "{story}");
     }
 }
 
@@ -197,7 +272,7 @@ fn the_grace_period_of_a_transfer_does_not_outlast_a_final_end() {
 
 #[test]
 fn borrowing_reaches_into_the_grace_period_but_not_beyond_a_final_end() {
-    for (state, last) in [(state("active", 5, 30), 41), (ending(state("active", 5, 30)), 30)] {
+    for (state, last) in [(monthly(5, 30), 41), (ending(monthly(5, 30)), 30)] {
         let mut rig = site();
         rig.tell(0, state);
         rig.on_day(27);
@@ -213,7 +288,7 @@ fn borrowing_reaches_into_the_grace_period_but_not_beyond_a_final_end() {
 #[test]
 fn a_product_is_told_why_it_is_denied() {
     let mut rig = site();
-    rig.tell(0, state("active", 1, 30));
+    rig.tell(0, monthly(1, 30));
     let [mut first, mut second] = [(); 2].map(|()| rig.checkout());
     rig.call(&mut first, Call::Request(counts("SEAT", 1))).unwrap();
     assert_eq!(rig.start(&mut second, "SEAT", 1), Err(Some(DenialCause::Busy)));
@@ -224,7 +299,7 @@ fn a_product_is_told_why_it_is_denied() {
         let alerts = [AlertKind::LicensesSuspended, AlertKind::LicensesExpired].map(|kind| rig.alerts(kind).len());
         assert_eq!(alerts, if status == "suspended" { [2, 0] } else { [0, 2] });
     }
-    rig.tell(7, state("active", 1, 30));
+    rig.tell(7, monthly(1, 30));
     assert_eq!(TAGS.map(|tag| rig.start(&mut second, tag, 1)), [Ok(()); 2]);
     assert_eq!(rig.state().check(), [""; 0]);
 }
@@ -232,9 +307,9 @@ fn a_product_is_told_why_it_is_denied() {
 #[test]
 fn a_known_final_end_is_announced_a_week_before() {
     let rig = site();
-    rig.tell(0, state("active", 5, 30));
-    rig.tell(29, state("active", 5, 60));
-    rig.tell(40, ending(state("active", 5, 60)));
+    rig.tell(0, monthly(5, 30));
+    rig.tell(29, monthly(5, 60));
+    rig.tell(40, ending(monthly(5, 60)));
     rig.on_day(51);
     assert_eq!(rig.alerts(AlertKind::LicensesExpiring), []);
     rig.on_day(52);
@@ -244,7 +319,7 @@ fn a_known_final_end_is_announced_a_week_before() {
 #[test]
 fn the_proof_has_the_final_end_also_for_older_products() {
     let rig = site();
-    rig.tell(0, ending(state("active", 5, 30)));
+    rig.tell(0, ending(monthly(5, 30)));
     let [open, seat] = TAGS.map(|tag| {
         let proof = pki::jws::Jws::from_compact(&rig.state().license(rig.license(tag)).unwrap().proof).unwrap();
         serde_json::from_slice::<Value>(&proof.payload_unverified().unwrap()).unwrap()
@@ -278,7 +353,7 @@ fn a_server_with_a_slow_clock_grants_what_was_just_sold() {
     rig.central = central::Service::open(&rig.back_up(), Arc::new(move || clock().plus(120_000))).unwrap();
     let mut product = None;
     for (day, quantity) in [(0, 5), (3, 9)] {
-        rig.tell(day, state("active", quantity, 30));
+        rig.tell(day, monthly(quantity, 30));
         let product = product.get_or_insert_with(|| rig.checkout());
         assert_eq!(rig.start(product, "SEAT", quantity), Ok(()), "day {day}");
     }
@@ -296,6 +371,8 @@ fn a_sale_does_not_add_to_what_was_cancelled_on_its_day() {
     rig.synchronize();
     let mut product = rig.checkout();
     assert!(rig.start(&mut product, "SEAT", 5).is_ok() && rig.start(&mut product, "SEAT", 6).is_err());
+    let that_morning = Millis(START + 3 * DAY + HOUR);
+    assert!(rig.state().pool(rig.places[0], rig.license("SEAT")).unwrap().purchased_at(that_morning) <= 5);
 }
 
 #[test]

@@ -3,14 +3,23 @@
 use super::rig::{Product, Rig, counts, purchase, time};
 use super::{DAY, HOUR, START};
 use agent::Call;
-use central::admin::{CancelOrder, Grace, NewLine, OrderAction, PolicyChange, RenewOrder};
-use license::OverUse;
+use central::admin::{ChangeOrder, Day, Grace, NewLine, OrderAction, PolicyChange, RenewOrder};
+use license::{Millis, OverUse};
 
 fn line(tag: &str, quantity: u64, days: Option<u64>, grace: u64) -> NewLine {
     let (over_use, grace_days) = (Some(OverUse::Refuse), Some(Grace::Days(grace)));
     let policy = PolicyChange { over_use, grace_days, ..PolicyChange::default() };
     let covered_by = (tag != "PRO").then(|| vec!["PRO".into()]);
-    NewLine { tag: tag.into(), name: Some(tag.into()), quantity, days, covered_by, policy, ..NewLine::default() }
+    NewLine {
+        tag: tag.into(),
+        name: Some(tag.into()),
+        quantity,
+        days,
+        perpetual: days.is_none(),
+        covered_by,
+        policy,
+        ..NewLine::default()
+    }
 }
 
 impl Rig {
@@ -64,15 +73,16 @@ fn a_start_in_the_grace_period_begins_no_second_one_for_a_license_that_it_displa
 }
 
 #[test]
-fn of_two_cancellations_that_arrive_together_the_one_that_caused_the_shortage_counts() {
+fn of_two_expiries_that_arrive_together_the_one_that_caused_the_shortage_counts() {
     let mut rig = Rig::new();
     for (reference, quantity) in [("lasting", 1), ("first", 2), ("second", 1)] {
         rig.deliver(reference, line("PRO", quantity, None, 20));
     }
     let mut product = rig.taking("PRO", 3);
-    for (day, reference) in [(5, "first"), (8, "second")] {
+    for (day, reference) in [(4, "first"), (7, "second")] {
         rig.go_to(START + day * DAY);
-        rig.order(OrderAction::Cancel(reference.into(), CancelOrder::default()));
+        let last_day = Some(Day::of(Millis(rig.now())));
+        rig.order(OrderAction::Change(reference.into(), ChangeOrder { last_day, ..ChangeOrder::default() }));
     }
     rig.go_to(START + 9 * DAY);
     rig.synchronize();

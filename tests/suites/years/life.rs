@@ -100,8 +100,7 @@ impl Life {
         for (place, tag) in (0..3).flat_map(|place| TAGS.map(|tag| (place, tag))) {
             for term in state.pool(self.rig.places[place], self.rig.license(tag)).iter().flat_map(|pool| &pool.terms) {
                 let (start, end) = (term.start.0, term.end.map_or(NEVER, |end| end.0));
-                let final_end = self.model.known_final_ends.get(&term.series).copied().filter(|at| *at >= end);
-                let final_end = final_end.unwrap_or(NEVER);
+                let final_end = self.model.known_final_end(term.series, end);
                 parts.push(Part { tag, place, series: term.series, start, end, quantity: term.quantity, final_end });
             }
         }
@@ -240,7 +239,7 @@ impl Life {
         self.did("synchronization", String::new());
         self.rig.synchronize();
         self.model.covers = self.covers;
-        self.model.known_final_ends = self.model.final_ends.clone();
+        self.model.known_final_ends = self.model.final_ends();
         self.model.synchronized(self.plan());
         assert_eq!(self.rig.state().account(self.rig.account).unwrap().smart_account, self.rig.customer);
         let central = self.rig.at_central();

@@ -35,7 +35,8 @@ const EXPECTED: &str = "order, future order, repeated order, renewal, late renew
     taken back, ended offline, learned of its removal, old report, scheduled synchronization, renewal arrived in time, \
     renewal from today, rule of a line, rename, restore, reconnection, checkout, checkout in the grace, checkout denied, \
     subscription renewal, subscription change, suspension, resumption, cancellation, reactivation, outdated event, \
-    wrong clock, forged response, final end, borrowed into the grace, renewal during a suspension, change during a suspension";
+    wrong clock, forged response, final end, final end of an earlier term, borrowed into the grace, \
+    renewal during a suspension, change during a suspension";
 
 #[test]
 fn three_years_agree_with_the_model() {

@@ -5,7 +5,7 @@
 
 use super::orders::{Former, Line, Part, Plan};
 use super::{DAY, HOUR, NEVER, day};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 pub type Tag = &'static str;
 /// From some day on, `PRO` covers `BASE`.
@@ -92,9 +92,8 @@ pub struct Model {
     pub holders: BTreeMap<u64, Holder>,
     /// When a transfer has begun a shortage, and how many of its licenses are still in use.
     pub transferred_in_use: BTreeMap<(usize, Tag), (u64, u64)>,
-    /// By series: the final cancellation at central, and as it was at the last synchronization.
-    pub final_ends: BTreeMap<u64, u64>,
-    pub known_final_ends: BTreeMap<u64, u64>,
+    /// The series and the time of each final end, as of the last synchronization.
+    pub known_final_ends: BTreeSet<(u64, u64)>,
     pub short_since: BTreeMap<(usize, Tag), u64>,
     pub seen: BTreeMap<&'static str, u64>,
     /// Each broken rule, with the first day. The run goes on, to find the others.
@@ -240,9 +239,9 @@ impl Model {
     }
 
     /// "Products keep their licenses as long as the terms, each extended by its grace period, cover the use."
-    fn graced_balance(&self, place: usize, tag: Tag, time: u64) -> i64 {
+    fn graced_balance(&self, plan: &Plan, place: usize, tag: Tag, time: u64) -> i64 {
         let grace = self.grace[tag];
-        let own = |tag| self.plan.usable(&[place], tag, grace, time) as i64 - self.sum(place, tag, booked) as i64;
+        let own = |tag| plan.usable(&[place], tag, grace, time) as i64 - self.sum(place, tag, booked) as i64;
         self.substituted(tag, own)
     }
 
@@ -250,8 +249,10 @@ impl Model {
     fn grace_ends(&self, place: usize, tag: Tag, unpaid_from: u64) -> u64 {
         let grace = self.grace[tag];
         let latest = unpaid_from.saturating_add(grace);
-        let stops = self.plan.0.iter().map(|part| part.stop(grace)).filter(|stop| (unpaid_from..latest).contains(stop));
-        stops.filter(|stop| self.graced_balance(place, tag, *stop) < 0).min().unwrap_or(latest)
+        // A term that starts after a gap counts only once it has started.
+        let started = Plan(self.plan.0.iter().filter(|part| part.start <= unpaid_from).cloned().collect());
+        let stops = started.0.iter().map(|part| part.stop(grace)).filter(|stop| (unpaid_from..latest).contains(stop));
+        stops.filter(|stop| self.graced_balance(&started, place, tag, *stop) < 0).min().unwrap_or(latest)
     }
 
     /// "If a transfer causes a shortage, the grace period starts at the transfer. It does not outlast a final end of the
@@ -265,7 +266,7 @@ impl Model {
             Some((at, held)) if self.now < final_end.min(at + self.grace[tag]) => *held as i64,
             _ => 0,
         };
-        self.graced_balance(place, tag, self.now) + transferred >= 0
+        self.graced_balance(&self.plan, place, tag, self.now) + transferred >= 0
     }
 
     /// How many more a product must get.
@@ -460,7 +461,7 @@ impl Model {
         if tag == OPEN || self.room(place, tag, |h, _| h.uses) >= 0 {
             return;
         }
-        self.count("used in the grace", self.grace[tag] > 0);
+        self.count("used in the grace", self.graced(&[place], tag, self.grace[tag]) > 0);
         let family = if tag == BASE && self.covers { vec![BASE, PRO] } else { vec![tag] };
         let grace = family.iter().map(|tag| self.grace[tag]).max().unwrap();
         // "A product learns of a cancellation, or that it has lost a substitute, only at its next contact."

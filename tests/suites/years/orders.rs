@@ -5,6 +5,7 @@
 
 use super::model::{Model, TAGS, Tag, booked};
 use super::{DAY, NEVER, day};
+use std::collections::BTreeSet;
 
 /// How far back terms matter: more than the longest grace.
 pub const MEMORY: u64 = 100 * DAY;
@@ -38,6 +39,23 @@ impl Line {
         self.quantities.iter().rfind(|(from, _)| (*from..self.end).contains(&time)).map_or(0, |(_, count)| *count)
     }
 
+    /// When it is refunded, reduced, or stopped until further notice. `previous` is the term before it.
+    fn final_ends(&self, previous: Option<&Self>) -> Vec<u64> {
+        // A line that was refunded before its start ends at its start.
+        let mut ends = if self.cancelled { vec![self.end] } else { Vec::new() };
+        if self.start == self.end {
+            return ends;
+        }
+        // A resumption or a reactivation closes the pause, and so takes its final end away.
+        ends.extend(self.pauses.iter().filter(|(_, until)| *until == NEVER).map(|(from, _)| *from));
+        if previous.is_some_and(|old| old.ordered_at(old.end - 1) > self.ordered_at(self.start)) {
+            ends.push(self.start);
+        }
+        let changes = self.quantities.iter().map(|(from, _)| *from).filter(|from| *from < self.end);
+        ends.extend(changes.filter(|from| self.ordered_at(*from) < self.ordered_at(*from - 1)));
+        ends
+    }
+
     fn dates(&self) -> impl Iterator<Item = u64> {
         self.quantities
             .iter()
@@ -55,7 +73,7 @@ pub struct Part {
     pub start: u64,
     pub end: u64,
     pub quantity: u64,
-    /// A final end of its subscription, at or after its own end.
+    /// The first final end of its series, at or after its own end.
     pub final_end: u64,
 }
 
@@ -124,6 +142,31 @@ impl Model {
         self.lines.iter().filter(|line| line.tag == tag).map(|line| line.at(time)).sum()
     }
 
+    /// The series and the time of each final end at central. Every cancellation, refund, reduction and suspension is one.
+    pub fn final_ends(&self) -> BTreeSet<(u64, u64)> {
+        let mut ends = BTreeSet::new();
+        for line in &self.lines {
+            let terms = self.lines.iter().filter(|other| other.series == line.series && other.start < other.end);
+            let previous = terms.filter(|other| other.start < line.start).max_by_key(|other| other.start);
+            ends.extend(line.final_ends(previous).into_iter().map(|at| (line.series, at)));
+        }
+        ends
+    }
+
+    /// The first final end of a series from `from` on, as far as the server knows.
+    pub fn known_final_end(&self, series: u64, from: u64) -> u64 {
+        self.known_final_ends.range((series, from)..=(series, NEVER)).next().map_or(NEVER, |(_, at)| *at)
+    }
+
+    /// Counts the grace periods that a final end has cut off.
+    fn count_final_ends(&mut self) {
+        let is_cut_off =
+            |part: &&Part| (part.final_end..part.end.saturating_add(self.grace[part.tag])).contains(&self.now);
+        let parts: Vec<_> = self.plan.0.iter().filter(is_cut_off).cloned().collect();
+        self.count("final end", parts.iter().any(|part| part.end == part.final_end));
+        self.count("final end of an earlier term", parts.iter().any(|part| part.end < part.final_end));
+    }
+
     /// "A sale or an increase is valid from the start of its day. If the customer has lost licenses with the same tag on
     /// that day, it is valid from then on."
     pub fn start_of_sale(&self, tag: Tag) -> u64 {
@@ -146,6 +189,7 @@ impl Model {
         let open = |plan: &Plan| plan.0.iter().filter(|part| part.end > now).cloned().collect::<Vec<_>>();
         self.require(open(plan) == open(&self.plan), "time alone moves no term", "");
         self.follow_series(now);
+        self.count_final_ends();
         self.note_shortages(now - now % DAY);
     }
 

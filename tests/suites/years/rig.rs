@@ -68,6 +68,7 @@ pub fn purchase(reference: &str, lines: Vec<NewLine>) -> OrderAction {
         virtual_account_id: None,
         reference: Some(reference.into()),
         lines,
+        billing_period: None,
     })
 }
 

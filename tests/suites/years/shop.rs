@@ -71,7 +71,8 @@ impl Life {
             };
             let covered_by = (tag == BASE && self.model.now > START + 300 * DAY).then(|| vec![PRO.into()]);
             self.covers |= covered_by.is_some();
-            let named = NewLine { tag: tag.into(), name: Some(tag.into()), ..NewLine::default() };
+            let named =
+                NewLine { tag: tag.into(), name: Some(tag.into()), perpetual: end == NEVER, ..NewLine::default() };
             lines.push(NewLine { quantity, first_day, last_day: last_day(end), covered_by, policy, ..named });
             let kind = if first_day.is_some() { "future order" } else { "order" };
             self.did(kind, format!("{quantity} {tag} {}..{}", day(start), day(end)));
@@ -98,6 +99,7 @@ impl Life {
             virtual_account_id: None,
             reference: Some(order),
             lines,
+            billing_period: None,
         }));
         for line in sold {
             self.model.lines.push(Line { series: self.new_series(line.tag), ..line });

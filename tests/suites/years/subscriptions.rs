@@ -78,11 +78,8 @@ impl Life {
         self.did(kind, format!("{tag} #{series}"));
         let order = self.first_line(series).order.clone();
         let mut booking = Booking::from(OrderAction::Subscription(order, stop.action(self.event(series))));
+        // The option has no effect, so the model ignores it.
         booking.options.is_final = matches!(stop, Stop::Cancellation) && self.random.random_bool(0.6);
-        if booking.options.is_final {
-            self.did("final end", format!("#{series}"));
-            self.model.final_ends.insert(series, now);
-        }
         self.send(booking);
         self.terms(series).for_each(|line| line.pauses.push((now, NEVER)));
         self.stopped.insert(series, stop);
@@ -98,7 +95,6 @@ impl Life {
         };
         self.did(kind, format!("#{series}"));
         self.send_event(series, action);
-        self.model.final_ends.remove(&series);
         self.terms(series).flat_map(|line| &mut line.pauses).for_each(|(_, until)| *until = now.min(*until));
         if self.random.random_bool(0.5) {
             self.did("outdated event", format!("#{series}"));

@@ -124,7 +124,7 @@ impl Rival {
         let tag = *TAGS.choose(&mut self.random).unwrap();
         // More than the first vendor ever sells.
         let quantity = self.random.random_range(100..200);
-        let line = NewLine { tag: tag.into(), name: Some(tag.into()), quantity, ..NewLine::default() };
+        let line = NewLine { tag: tag.into(), name: Some(tag.into()), quantity, perpetual: true, ..NewLine::default() };
         self.ask(Request::Book(purchase(&rig.now().to_string(), vec![line]).into()));
         *self.sold.entry(tag).or_default() += quantity;
         self.synchronize(rig);
