@@ -80,7 +80,8 @@ async fn after_a_restore_elsewhere_one_command_resumes_each_server_that_has_one_
     assert!(!String::from_utf8_lossy(&std::fs::read(&file).unwrap()).contains("PRIVATE KEY"));
 
     // The backup lacks an order, a promotion, and that a server was cloned.
-    let order = "order add --smart-account Example --virtual-account Lab --license BASE --quantity 7 --reference A";
+    let order =
+        "order add --smart-account Example --virtual-account Lab --license BASE --quantity 7 --perpetual --reference A";
     let order: Vec<_> = order.split(' ').collect();
     run(&scene.central, &order);
     single.synchronize(account, "admin").await.unwrap();

@@ -1,6 +1,7 @@
 //! Terms in months, late renewals, confirmations, and the replay of orders after a restore.
 
-use super::pages::{Page, signed_in};
+use super::customer_pages::{edit_fields, hidden_fields};
+use super::pages::signed_in;
 use super::rest::Rest;
 use super::shop::*;
 use super::*;
@@ -55,7 +56,7 @@ fn a_late_renewal_sells_past_days_only_openly() {
     let preview = |renewal: Value| shop.book(json!({"renew": ["A", renewal]}), json!({"dry_run": true}));
     let warnings = |renewal| preview(renewal).unwrap().quote.unwrap().warnings.concat();
     refuses(preview(json!({"days": 30})), "only past days");
-    refuses(preview(json!({"days": 30, "first_day": "2030-02-09"})), "already ordered until 2030-02-09");
+    assert!(warnings(json!({"days": 1, "first_day": "2030-02-09"})).contains("already ordered until 2030-02-09"));
     assert!(warnings(json!({"days": 30, "first_day": "2030-02-10"})).contains("has already ended"));
     assert!(warnings(json!({"years": 1})).contains("starts in the past"));
     assert_eq!(last_day(&shop, json!({"renew": ["A", {"months": 1, "first_day": "2030-04-01"}]})), "2030-04-30");
@@ -82,11 +83,6 @@ async fn a_quote_warns_of_a_shortage_and_expires_when_its_result_changes() {
     assert_eq!(shop.has(["2030-02-01"]), [1]);
 }
 
-fn hidden_fields(page: &Page) -> Vec<(&str, &str)> {
-    let fields = page.text.split(r#"type="hidden""#).skip(1).map(|rest| rest.split('"').collect::<Vec<_>>());
-    fields.map(|parts| (parts[1], parts[3])).collect()
-}
-
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_web_ui_asks_again_after_a_concurrent_renewal() {
     let central = Central::start().await;
@@ -95,28 +91,32 @@ async fn the_web_ui_asks_again_after_a_concurrent_renewal() {
     assert!(ann.get("/vendor-root.pem").await.text.contains("BEGIN CERTIFICATE"));
     let order = [
         ("smart", "Nordlys A/S"),
-        ("place", "Nordlys A/S/R/D"),
+        ("va", "R/D"),
+        ("status", "active"),
         ("tag", "BASE"),
         ("quantity", "5"),
         ("last", "2997-12-31"),
-        ("reference", "INV-77"),
+        ("subscription", "INV-77"),
         ("confirmed", "once"),
     ];
-    assert_eq!(ann.post("/orders/new", &order).await.status, 303);
-    ann.get("/search?q=inv-7").await.says("INV-77 Nordlys A/S/R/D");
+    assert_eq!(ann.post("/subscriptions/set", &order).await.status, 303);
+    ann.get("/search?q=inv-7").await.says("INV-77 Nordlys A/S R/D");
     let mut other = signed_in(&central, &["bob", "--smart-account", "Example"]).await;
     for text in ["inv-7", "nordlys", "ord_2"] {
-        other.get(&format!("/search?q={text}")).await.says("No customer, order or license");
+        other.get(&format!("/search?q={text}")).await.says("No customer, subscription or license");
     }
 
-    let renew = "/orders/renew?order=INV-77";
-    let first = ann.post(renew, &[("years", "1")]).await;
-    let second = ann.post(renew, &[("years", "1")]).await;
+    let renew = "/subscriptions/set?order=INV-77";
+    let until = |day: &'static str| vec![("tag", "BASE"), ("quantity", "5"), ("status", "active"), ("last", day)];
+    let form = ann.get(renew).await;
+    let first = ann.post(renew, &[edit_fields(&form), until("2998-12-31")].concat()).await;
+    let second = ann.post(renew, &[edit_fields(&form), until("2999-12-31")].concat()).await;
     assert_eq!(ann.post(renew, &hidden_fields(&first)).await.status, 303);
-    let again = ann.post(renew, &hidden_fields(&second)).await;
-    again.says("Nothing was booked");
-    again.says("BASE 2999-01-01 0 5");
+    let form = ann.post(renew, &hidden_fields(&second)).await;
+    form.says("has changed since you opened this form");
     assert!(!ann.get("/orders/show?order=INV-77").await.text.contains("2999-12-31"));
+    let again = ann.post(renew, &[edit_fields(&form), until("2999-12-31")].concat()).await;
+    again.says("BASE 2999-01-01 0 5");
     assert_eq!(ann.post(renew, &hidden_fields(&again)).await.status, 303);
     ann.get("/orders/show?order=INV-77").await.says("2999-01-01 2999-12-31");
 }
@@ -222,18 +222,16 @@ fn a_renewal_closes_the_gap_of_a_refund() {
     let gap = "a gap from 2031-01-01 to 2031-12-31";
     assert!(book(json!({"cancel": ["B", {}]})).unwrap().contains(gap));
     assert!(book(json!({"renew": ["A", {"years": 2}]})).unwrap().contains(gap));
-    assert!(
-        book(json!({"renew": ["A", {"years": 1, "first_day": "2031-02-01"}]}))
-            .unwrap_err()
-            .contains("end this renewal on 2031-12-31")
-    );
+    let too_long = json!({"renew": ["A", {"years": 1, "first_day": "2031-02-01"}]});
+    let preview = shop.book(too_long, json!({"dry_run": true})).unwrap();
+    assert_eq!(preview.order.lines[0].last_day.unwrap().to_string(), "2031-12-31", "no day is sold twice");
     shop.go_to("2031-01-05");
     assert_eq!(last_day(&shop, json!({"renew": ["A", {"months": 6}]})), "2031-06-30");
     assert_eq!(book(json!({"renew": ["A", {"months": 6, "first_day": "2031-07-01"}]})).unwrap(), "");
     assert_eq!(shop.has(["2031-01-05", "2031-12-31", "2032-01-01", "2034-12-31"]), [10; 4]);
 
     book(sale("D", json!({"first_day": "2035-01-01", "years": 1}))).unwrap();
-    assert!(book(json!({"renew": ["A", {"years": 1}]})).unwrap().contains("already sells X from 2035-01-01"));
+    assert!(book(json!({"renew": ["A", {"years": 1}]})).unwrap().contains("Subscription D already has 10 of X"));
 }
 
 #[test]

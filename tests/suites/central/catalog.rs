@@ -20,6 +20,7 @@ impl Shop {
     pub fn sell_to(&self, name: &str, mut line: Value) {
         _ = self.ask(json!({"create-account": {"smart_account": name, "virtual_accounts": ["Default"]}}));
         line["quantity"] = 1.into();
+        line["perpetual"] = true.into();
         let policy = line.as_object_mut().unwrap().remove("policy");
         self.ask(json!({"order": {"add": {"smart_account": name, "virtual_account": "Default", "lines": [line]}}}))
             .unwrap();
@@ -95,7 +96,7 @@ fn a_new_floating_license_refuses_overage_and_a_sold_one_stays_as_it_is() {
     let shop = Shop::new();
     let lease = json!({"lease_seconds": 60});
     let order = |tag: &str, policy: &Value| {
-        let line = json!({"tag": tag, "name": tag, "quantity": 2, "policy": policy});
+        let line = json!({"tag": tag, "name": tag, "quantity": 2, "perpetual": true, "policy": policy});
         shop.ask(json!({"order": {"add": of_customer(json!({"lines": [line]}))}})).unwrap();
         shop.rules_of("Example", tag)
     };
@@ -110,7 +111,8 @@ fn a_new_floating_license_refuses_overage_and_a_sold_one_stays_as_it_is() {
     assert_eq!(["LISTED", "UNSOLD", "SOLD"].map(|tag| order(tag, &json!({}))), [LIMITED, LIMITED, "lease: 60 s"]);
     assert_eq!(["INTRODUCED", "PLAIN"].map(|tag| order(tag, &lease)), [LIMITED; 2]);
     assert_eq!(order("CHOSEN", &json!({"lease_seconds": 60, "over_use": "allow"})), "lease: 60 s");
-    let entitled = of_customer(json!({"tag": "ENTITLED", "name": "Entitled", "quantity": 2, "policy": lease}));
+    let entitled =
+        of_customer(json!({"tag": "ENTITLED", "name": "Entitled", "quantity": 2, "perpetual": true, "policy": lease}));
     shop.ask(json!({"set-license": entitled})).unwrap();
     assert_eq!(shop.rules_of("Example", "ENTITLED"), LIMITED);
 }
@@ -134,7 +136,7 @@ fn substitution_uses_the_licenses_that_a_customer_has() {
     assert_eq!(shop.list(json!({"tag": "A", "covered_by": ["C"]})), [0, 0], "no circle with an exception");
     refuses(shop.sales(json!({"remove-from-catalog": {"tag": "A"}})), "1 customer has ordered A");
     shop.sales(json!({"remove-from-catalog": {"tag": "B"}})).unwrap();
-    refuses(shop.add("1", json!([{"tag": "B", "quantity": 1}])), "needs a license name");
+    refuses(shop.add("1", json!([{"tag": "B", "quantity": 1, "perpetual": true}])), "needs a license name");
 }
 
 #[tokio::test]

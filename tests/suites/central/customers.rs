@@ -13,15 +13,17 @@ async fn the_external_id_and_the_contact_are_wherever_the_customer_is() {
     let id = rest.ok("POST", "/customers", new("North")).await["customer"]["id"].clone();
     assert_eq!(rest.refused("POST", "/customers", new("South")).await.0, 409);
     rest.ok("PATCH", &format!("/customers/{id}"), Some(json!({"contact": "it@north.example"}))).await;
-    let sale = json!({"smart_account": "North", "virtual_account": "V", "lines": [{"tag": "BASE", "quantity": 1}]});
+    let sale = json!({"smart_account": "North", "virtual_account": "V", "lines": [{"tag": "BASE", "quantity": 1, "perpetual": true}]});
     rest.ok("POST", "/orders", Some(sale)).await;
 
     let found = rest.ok("GET", "/customers?external_id=cus_42", None).await["customers"].clone();
     assert_eq!((found.as_array().unwrap().len(), &found[0]["contact"]), (1, &json!("it@north.example")));
     assert_eq!(rest.ok("GET", "/customers?external_id=cus_4", None).await["customers"], json!([]));
     let events = rest.ok("GET", "/events", None).await["events"].clone();
-    let last = events.as_array().unwrap().last().unwrap();
-    assert_eq!([&last["kind"], &last["external_id"], &last["contact"]], ["order-added", "cus_42", "it@north.example"]);
+    let last = events.as_array().unwrap().last_chunk::<2>().unwrap();
+    for (event, kind) in last.iter().zip(["order-added", "subscription-changed"]) {
+        assert_eq!([&event["kind"], &event["external_id"], &event["contact"]], [kind, "cus_42", "it@north.example"]);
+    }
 
     let mut ann = signed_in(&central, &["ann"]).await;
     for text in ["cus_42", "it@north"] {

@@ -18,7 +18,7 @@ DELETE /accounts/Empty
 PATCH /accounts/New/virtual-accounts/A/offline {"days": 400}
 POST /catalog {"tag": "SPARE", "name": "Spare"}
 DELETE /catalog/SPARE
-POST /entitlements {"smart_account": "New", "virtual_account": "A", "tag": "LAB", "quantity": 3}
+POST /entitlements {"smart_account": "New", "virtual_account": "A", "tag": "LAB", "quantity": 3, "perpetual": true}
 PATCH /entitlements {"smart_account": "New", "virtual_account": "A", "tag": "LAB", "policy": {"grace_days": 7}}
 DELETE /accounts/New/virtual-accounts/A/exceptions/LAB
 POST /import Customer,License,Quantity,Last day\nImported,BASE,4,perpetual

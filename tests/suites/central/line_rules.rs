@@ -16,7 +16,8 @@ fn policy_on(shop: &Shop, day: &str) -> Policy {
 #[test]
 fn an_upgrade_starts_and_ends_with_its_line_and_its_renewals() {
     let shop = Shop::new();
-    shop.entitle(json!({"quantity": 100, "policy": {"versions": "4.x", "over_use": "refuse"}})).unwrap();
+    shop.entitle(json!({"quantity": 100, "perpetual": true, "policy": {"versions": "4.x", "over_use": "refuse"}}))
+        .unwrap();
     let standard = shop.license().policy;
     let upgrade = json!({"versions": "4..5", "over_use": "allow", "attributes": {"edition": "enterprise"}});
     sell(&shop, "refunded", ["2030-01-15", "2030-12-31"], upgrade.clone());

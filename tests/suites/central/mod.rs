@@ -269,6 +269,7 @@ fn entitlement(tag: &str, quantity: u64) -> Request {
         tag: tag.into(),
         name: Some(format!("{tag} License")),
         quantity: Some(quantity),
+        perpetual: quantity > 0,
         billing: Some(BillingKind::Prepaid),
         ..SetLicense::default()
     })
@@ -1055,7 +1056,12 @@ fn the_commands_report_their_changes() {
         let base = ["entitle", "--smart-account", "Example", "--virtual-account", "Default", "--license", "BASE"];
         central_cli(&home, &[&base[..], &["--name", "Base License"], extra].concat())
     };
-    assert!(entitle(&["--quantity", "7"]).1.contains("\nExample/Default has 7 of BASE (Base License) today. Rules:"));
+    assert!(entitle(&["--quantity", "7"]).2.contains("BASE has no end"));
+    assert!(
+        entitle(&["--quantity", "7", "--perpetual"])
+            .1
+            .contains("\nExample/Default has 7 of BASE (Base License) today. Rules:")
+    );
     assert_eq!(entitle(&["--quantity", "5", "--term-end", "2999-12-31", "--billing", "usage"]).0, 0);
     let (status, _, error) = entitle(&["--quantity", "1", "--covered-by", "BASE"]);
     assert_eq!((status, error.contains("BASE would cover itself")), (1, true), "{error}");

@@ -226,8 +226,9 @@ async fn an_old_license_is_converted_once_for_one_customer() {
     scene.central.refused(entry(0, "BASE", None)).await;
 
     for (total, warns) in [(6, false), (2, true)] {
-        let line =
-            format!("entitle --smart-account Example --virtual-account Default --license NEW --quantity {total}");
+        let line = format!(
+            "entitle --smart-account Example --virtual-account Default --license NEW --quantity {total} --perpetual"
+        );
         let (status, said, error) = central_cli(&scene.central.home(), &line.split(' ').collect::<Vec<_>>());
         assert_eq!((status, said.contains("this total reduces order ord_2")), (0, warns), "{said}{error}");
     }

@@ -61,10 +61,10 @@ fn the_root_key_goes_to_the_given_file_also_without_a_folder() {
 fn each_order_is_stored_with_its_changes() {
     let central = Offline::new();
     assert_eq!(central.ok(&["order", "book"]), "No orders.\n");
-    central.entitle("Default", "7", &[]);
-    central.entitle("Default", "7", &[]);
+    central.entitle("Default", "7", &["--perpetual"]);
+    central.entitle("Default", "7", &["--perpetual"]);
     central.entitle("Default", "5", &["--term-end", "2999-12-31"]);
-    central.entitle("Lab", "1", &[]);
+    central.entitle("Lab", "1", &["--perpetual"]);
     central.entitle("Default", "0", &[]);
     let orders = central.json(&["order", "changes", "--virtual-account", "Default"]);
     let change = |order: &serde_json::Value| {
@@ -108,10 +108,11 @@ fn a_trial_is_one_command_and_becomes_a_purchase() {
     let listed = &run("customer list")[0];
     assert!(listed["purchased"] == 0 && listed["exportControlled"] == true, "{listed}");
     assert_eq!(listed["rules"].as_str().unwrap().split("; ").count(), 3);
-    let other = run("order add --smart-account Example --virtual-account Lab --license X --quantity 1");
+    let other = run("order add --smart-account Example --virtual-account Lab --license X --quantity 1 --perpetual");
     assert!(other["done"].as_str().unwrap().contains("1 of X (Ex) today. Rules: export-controlled;"), "{other}");
-    run(&format!("entitle {of} Y --name Why --quantity 1 --export-controlled"));
-    let other = run("entitle --smart-account Example --virtual-account Lab --license Y --name Why --quantity 1");
+    run(&format!("entitle {of} Y --name Why --quantity 1 --perpetual --export-controlled"));
+    let other =
+        run("entitle --smart-account Example --virtual-account Lab --license Y --name Why --quantity 1 --perpetual");
     assert!(other["done"].as_str().unwrap().contains("1 of Y (Why) today. Rules: over-use"), "{other}");
     let plain =
         run(&format!("entitle {of} X --grace default --versions any --maintenance-until none --no-export-control"));
@@ -122,7 +123,7 @@ fn a_trial_is_one_command_and_becomes_a_purchase() {
 #[test]
 fn accounts_are_renamed_and_deleted_when_empty() {
     let central = Offline::new();
-    central.entitle("Lab", "7", &[]);
+    central.entitle("Lab", "7", &["--perpetual"]);
     assert_eq!(
         central.ok(&["customer", "rename", "Example", "--virtual-account", "Lab", "Laboratory"]),
         "Virtual account Example/Lab is renamed to Example/Laboratory.\n"
@@ -223,7 +224,7 @@ fn users_and_tokens_are_created_shown_and_removed() {
 #[test]
 fn the_audit_log_names_every_change_and_shows_when_it_was_altered() {
     let central = Offline::new();
-    central.entitle("Default", "7", &[]);
+    central.entitle("Default", "7", &["--perpetual"]);
     central.ok(&["user", "create", "ann"]);
     central.refused(&["customer", "rename", "Nobody", "Else"]);
     central.ok(&["customer", "rename", "Example", "Sample"]);
@@ -298,7 +299,7 @@ async fn a_running_central_names_who_is_on_its_socket() {
 #[test]
 fn the_order_book_is_imported_once_in_each_format_and_each_central() {
     let first = Offline::new();
-    first.entitle("Default", "7", &[]);
+    first.entitle("Default", "7", &["--perpetual"]);
     first.entitle("Lab", "5", &["--term-end", "2999-12-31"]);
     let add = ["order", "add", "--smart-account", "Example", "--virtual-account", "Lab", "--reference", "INV 1"];
     first.ok(&[&add[..], &["--license", "BASE=2", "--license", "BASE=3", "--days", "30"]].concat());

@@ -11,7 +11,7 @@ fn year(quantity: u64) -> Value {
 #[test]
 fn a_renewal_starts_when_the_last_term_ends() {
     let shop = Shop::new();
-    shop.add("A", json!([year(10), {"tag": "X", "quantity": 100}])).unwrap();
+    shop.add("A", json!([year(10), {"tag": "X", "quantity": 100, "perpetual": true}])).unwrap();
     shop.act("change", "A", json!({"line": 1, "quantity": 12, "from": "2030-06-01"})).unwrap();
     shop.act("renew", "A", json!({"reference": "B", "last_day": "2031-12-31"})).unwrap();
     shop.act("renew", "A", json!({"reference": "C", "days": 31, "quantity": 5})).unwrap();
@@ -19,7 +19,8 @@ fn a_renewal_starts_when_the_last_term_ends() {
     assert_eq!(shop.customer()["purchased"]["X"], 110, "only terms in force count");
     let terms = shop.license().terms;
     assert!(terms.iter().all(|term| term.series != 0 && (term.series == terms[0].series) == term.end.is_some()));
-    refuses(shop.act("renew", "A", json!({"last_day": "2031-12-31"})), "already ordered until 2032-01-31");
+    let again = shop.act("renew", "A", json!({"last_day": "2031-12-31"})).unwrap();
+    assert_eq!(again.quote.unwrap().warnings, ["X is already ordered until 2031-12-31 or later."]);
     refuses(shop.act("change", "B", json!({"last_day": "2032-01-01"})), "its renewal ord_3 starts on 2032-01-01");
 
     // A renewal is refunded, and bought again.
@@ -36,7 +37,7 @@ fn a_renewal_starts_when_the_last_term_ends() {
 async fn changes_and_cancellations_leave_the_past_and_the_other_lines() {
     let shop = Shop::new();
     let (start, end) = (midnight("2030-01-10"), Some(midnight("2031-01-01")));
-    shop.add("A", json!([year(10), {"tag": "X", "quantity": 100}])).unwrap();
+    shop.add("A", json!([year(10), {"tag": "X", "quantity": 100, "perpetual": true}])).unwrap();
     let raised = shop.act("change", "A", json!({"line": 2, "quantity": 110, "from": "2030-01-17"})).unwrap();
     assert!(raised.done.ends_with("has 110 of X (Ex) today, and 120 from 2030-01-17."), "{}", raised.done);
     shop.go_to("2030-01-12");
@@ -98,7 +99,9 @@ fn a_reference_is_carried_out_once() {
 #[test]
 fn an_order_restricts_no_earlier_one() {
     let shop = Shop::new();
-    let add = |reference, policy: Value| shop.add(reference, json!([{"tag": "X", "quantity": 1, "policy": policy}]));
+    let add = |reference, policy: Value| {
+        shop.add(reference, json!([{"tag": "X", "quantity": 1, "perpetual": true, "policy": policy}]))
+    };
     add("A", json!({"versions": "2.x"})).unwrap();
     for policy in [json!({"versions": "3.x"}), json!({"grace_days": 0}), json!({"over_use": "refuse"})] {
         refuses(add("B", policy), "would also restrict the earlier orders");
@@ -110,18 +113,23 @@ fn an_order_restricts_no_earlier_one() {
 #[test]
 fn a_wrong_order_changes_nothing() {
     let shop = Shop::new();
-    shop.add("A", json!([year(10), {"tag": "X", "quantity": 1}])).unwrap();
+    shop.add("A", json!([year(10), {"tag": "X", "quantity": 1, "perpetual": true}])).unwrap();
     let before = shop.customer();
     for (line, why) in [
         (year(0), "at least 1"),
+        (json!({"tag": "X", "quantity": 1}), "X has no end"),
+        (json!({"tag": "X", "quantity": 1, "days": 1, "perpetual": true}), "not both"),
         (year(u64::MAX), "at most"),
         (year(MAX_COUNT), "would have more than"),
-        (json!({"tag": "NEW", "quantity": 1}), "needs a license name"),
+        (json!({"tag": "NEW", "quantity": 1, "perpetual": true}), "needs a license name"),
         (json!({"tag": "X", "quantity": 1, "last_day": "2030-01-09"}), "must end after it starts"),
         (json!({"tag": "X", "quantity": 1, "last_day": "2031-01-01", "days": 1}), "not both"),
         (json!({"tag": "X", "quantity": 1, "days": u64::MAX}), "a term has 1 to"),
-        (json!({"tag": "X", "quantity": 1, "policy": {"grace_days": 366}}), "365"),
-        (json!({"tag": "X", "quantity": 1, "policy": {"maintenance_until": "2030-02-30"}}), "expected a date"),
+        (json!({"tag": "X", "quantity": 1, "perpetual": true, "policy": {"grace_days": 366}}), "365"),
+        (
+            json!({"tag": "X", "quantity": 1, "perpetual": true, "policy": {"maintenance_until": "2030-02-30"}}),
+            "expected a date",
+        ),
     ] {
         refuses(shop.add("B", json!([year(1), line])), why);
     }
@@ -148,7 +156,7 @@ async fn ended_terms_and_many_increases_reach_no_limit_of_an_older_server() {
     for perpetual in 1..=40 {
         shop.act("renew", "A", json!({"days": 1})).unwrap();
         shop.go_to(&Millis(shop.now() + Millis::DAY).day());
-        shop.entitle(json!({"quantity": perpetual})).unwrap();
+        shop.entitle(json!({"quantity": perpetual, "perpetual": true})).unwrap();
     }
     let sent = shop.register().await;
     assert_eq!((sent.version, sent.entitlements[0].terms.len()), (1, MAX_TERMS));
@@ -163,7 +171,7 @@ fn entitle_changes_one_term_and_keeps_what_it_is_not_told() {
     let shop = Shop::new();
     let set = |members: Value| (0..2).for_each(|_| drop(shop.entitle(members.clone()).unwrap()));
     let policy = json!({"grace_days": 0, "versions": "4.x", "maintenance_until": "2031-06-30"});
-    set(json!({"quantity": 90, "billing": "usage", "export_controlled": true, "policy": policy}));
+    set(json!({"quantity": 90, "perpetual": true, "billing": "usage", "export_controlled": true, "policy": policy}));
     let before = shop.license();
     set(json!({"quantity": 100}));
     let mut after = shop.license();
@@ -300,7 +308,7 @@ fn conversions_and_waiting_servers_of_format_4_are_recognized_by_their_words() {
 #[test]
 fn a_quoted_idempotency_key_is_the_same_key() {
     let shop = Shop::new();
-    let add = json!({"smart_account": "Example", "virtual_account": "Default", "lines": [{"tag": "X", "quantity": 1}]});
+    let add = json!({"smart_account": "Example", "virtual_account": "Default", "lines": [{"tag": "X", "quantity": 1, "perpetual": true}]});
     let repeated = |key: &str| {
         shop.ask(json!({"keyed": {"key": key, "request": {"order": {"add": add}}}})).unwrap()["repeated"] == true
     };
@@ -322,7 +330,7 @@ fn a_second_restore_of_one_backup_uses_new_numbers() {
             batch.put("meta", &meta);
             store.commit(batch).unwrap();
         });
-        let order = shop.add("A", json!([{"tag": "X", "quantity": 1}])).unwrap();
+        let order = shop.add("A", json!([{"tag": "X", "quantity": 1, "perpetual": true}])).unwrap();
         let events = shop.ask(all_events()).unwrap();
         (order.order.id, events.as_array().unwrap().last().unwrap()["seq"].as_u64())
     });

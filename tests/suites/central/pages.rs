@@ -1,5 +1,6 @@
 //! Tests central's pages with the requests of a browser.
 
+use super::customer_pages::{edit_fields, hidden_fields};
 use super::rest::http;
 use super::*;
 
@@ -109,7 +110,7 @@ async fn only_signed_in_users_see_anything() {
         "/",
         "/accounts",
         "/accounts/new",
-        "/orders/new",
+        "/subscriptions/set",
         "/servers",
         "/servers/confirm?action=Revoke&server=x",
         "/orders",
@@ -341,7 +342,7 @@ async fn the_overview_says_who_is_short_and_who_waits() {
     scene.central.ask(other).await;
     let page = signed_in(&scene.central, &["zoe", "--smart-account", "Else"]).await.get("/").await;
     page.says("No server has connected yet");
-    assert!(["Example", "SECOND", "/orders/new"].iter().all(|text| !page.text.contains(text)), "{}", page.text);
+    assert!(["Example", "SECOND", "/subscriptions/set"].iter().all(|text| !page.text.contains(text)), "{}", page.text);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -374,54 +375,66 @@ async fn an_order_of_an_operator_adds_licenses_once() {
         purchased(&scene.ledger, scene.account, "BASE")
     };
     let mut ann = signed_in(&scene.central, &["ann"]).await;
-    let form =
-        [("place", "Example/Default"), ("tag", "BASE"), ("quantity", "5"), ("perpetual", "yes"), ("confirmed", "once")];
-    ann.post("/orders/new", &form[..3]).await.says("or choose perpetual");
-    ann.post("/orders/new", &form[..4]).await.says("10 15 Default: overage has no limit");
+    let form = [
+        ("subscription", "A"),
+        ("smart", "Example"),
+        ("va", "Default"),
+        ("tag", "BASE"),
+        ("quantity", "5"),
+        ("status", "active"),
+        ("perpetual", "yes"),
+        ("confirmed", "once"),
+    ];
+    ann.post("/subscriptions/set", &form[..6]).await.says("or choose perpetual");
+    ann.post("/subscriptions/set", &form[..7]).await.says("10 15 Default: overage has no limit");
     for (wrong, error) in [
         (("tag", "base"), "catalog has no tag"),
         (("tag-2", "OTHER"), "catalog has no tag"),
-        (("last", "2020-01-01"), "must end after it starts"),
+        (("first", "2999-01-02"), "but starts on 2999-01-02"),
     ] {
-        ann.post("/orders/new", &[wrong, form[0], form[1], form[2], ("last", "2999-01-01")]).await.says(error);
+        ann.post("/subscriptions/set", &[&[wrong, ("last", "2999-01-01")][..], &form[..6]].concat()).await.says(error);
     }
     let mut customer = signed_in(&scene.central, &["bob", "--smart-account", "Example"]).await;
-    assert_eq!(customer.get("/orders/new").await.status, 403);
-    assert_eq!(customer.post("/orders/new", &form).await.status, 403);
+    assert_eq!(customer.get("/subscriptions/set").await.status, 403);
+    assert_eq!(customer.post("/subscriptions/set", &form).await.status, 403);
     assert_eq!(bought().await, 10);
 
     for _ in 0..2 {
-        assert_eq!(ann.post("/orders/new", &form).await.location.as_deref(), Some("/orders/show?order=ord_2"));
+        assert_eq!(ann.post("/subscriptions/set", &form).await.location.as_deref(), Some("/orders/show?order=ord_2"));
     }
     assert_eq!(bought().await, 15);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_order_is_renewed_changed_and_cancelled_on_the_pages() {
+async fn a_subscription_is_changed_reduced_and_renewed_in_its_form() {
+    const EDIT: &str = "/subscriptions/set?order=A";
     let central = Central::start().await;
     let mut ann = signed_in(&central, &["ann"]).await;
-    for (path, form, says) in [
+    for (path, entered, says) in [
         (
-            "/orders/new?smart=Example",
-            "place=Example/Default tag=LAB quantity=5 tag-2=BASE quantity-2=2 last=2998-12-31 grace=120 reference=A",
-            "10 12 grace: 120 days",
+            "/subscriptions/set?smart=Example",
+            "subscription=A smart=Example va=Default quantity=5 tag-2=BASE quantity-2=2 last=2998-12-31",
+            "10 12",
         ),
-        ("/orders/renew?order=A", "line=1 days=31", "LAB 2999-01-01 0 5"),
-        ("/orders/change?order=A", "line=1 quantity=6 from=2998-07-01", "LAB 2998-07-01 5 6"),
-        ("/orders/cancel?order=A", "line=2", "12 10"),
+        (EDIT, "quantity=6 tag-2=BASE quantity-2=2 last=2998-12-31", "5 6"),
+        (EDIT, "quantity=6 last=2998-12-31", "End licenses and save"),
+        (EDIT, "quantity=6 last=2999-01-31", "LAB 2999-01-01 0 6"),
     ] {
-        assert_eq!(ann.get(path).await.status, 200);
-        let page = ann.post(path, &form.split(' ').filter_map(|pair| pair.split_once('=')).collect::<Vec<_>>()).await;
+        let form = ann.get(path).await;
+        let mut fields = edit_fields(&form);
+        fields.extend([("tag", "LAB"), ("status", "active")]);
+        fields.extend(entered.split(' ').filter_map(|pair| pair.split_once('=')));
+        let page = ann.post(path, &fields).await;
         page.says(says);
-        let hidden = page.text.split(r#"type="hidden""#).skip(1).map(|rest| rest.split('"').collect::<Vec<_>>());
-        assert_eq!(ann.post(path, &hidden.map(|parts| (parts[1], parts[3])).collect::<Vec<_>>()).await.status, 303);
+        assert_eq!(ann.post(path, &hidden_fields(&page)).await.status, 303);
     }
     ann.get("/orders/show?order=A").await.says("2998-12-31 prepaid Active");
-    ann.get("/orders?show=future").await.says("LAB grace: 120 days 5 2999-01-01 2999-01-31");
+    ann.get("/orders?show=future").await.says("LAB 6 2999-01-01 2999-01-31");
     let csv = ann.get("/accounts?format=csv").await.text;
-    assert!(csv.contains("LAB License,5,0,0,5,") && csv.contains("BASE License,10,0,0,10,"), "{csv}");
+    assert!(csv.contains("LAB License,6,0,0,6,") && csv.contains("BASE License,10,0,0,10,"), "{csv}");
 
     let policy = "/policy?smart=Example&va=Default&tag=LAB";
+    assert_eq!(ann.post(policy, &[("grace", "120")]).await.status, 303);
     assert!(ann.get(policy).await.text.contains(r#"value="120" autocomplete="off" id="grace""#));
     ann.post(policy, &[("over-use", "allow"), ("lease", "0"), ("copies", "warn"), ("maintenance", "2999-06-30")]).await;
     let Reply::Accounts(rows) = central.ask(Request::ListAccounts).await else { panic!() };

@@ -56,7 +56,7 @@ async fn a_shop_finds_customers_by_id_and_reads_lists_in_pages() {
     assert_eq!(pages(&rest, "/order-book?limit=1&search=north", "id").await, json!([["ord_3"]]));
     assert_eq!(
         pages(&rest, "/events?after=1&limit=3&search=order-added", "order").await,
-        json!([["ord_2", "ord_3", "ord_4"], ["ord_5"]])
+        json!([["ord_1", "ord_2", "ord_3"], ["ord_4", "ord_5"]])
     );
     assert_eq!(pages(&rest, "/events?after=1&limit=5", "seq").await[1], json!([7, 8, 9, 10, 11]));
     assert_eq!(pages(&rest, &format!("/events?after={}", u64::MAX), "seq").await, json!([[]]));
@@ -106,7 +106,7 @@ async fn of_all_who_have_read_a_record_only_one_changes_it() {
     let winner = rest.ok("GET", "/orders/ord_1", None).await["order"]["lines"][0]["quantity"].as_u64().unwrap();
     assert_eq!(change(winner).await, 200, "a repeat with its key");
 
-    let order = || of_customer(json!({"reference": "R", "lines": [{"tag": "BASE", "quantity": 1}]}));
+    let order = || of_customer(json!({"reference": "R", "lines": [{"tag": "BASE", "quantity": 1, "perpetual": true}]}));
     let now = header(&rest, "/accounts/Example", "etag").await;
     assert_eq!(send("POST", "/orders", &format!("{customer}, W/{now}"), "a", order()).await, 412);
     assert_eq!(send("POST", "/orders", &format!("{customer}, {now}"), "a", order()).await, 200);
@@ -135,16 +135,16 @@ fn numbers_of_events_only_grow_through_a_full_ring_of_release_0_1_and_a_restore(
         store.commit(batch).unwrap();
     });
     for _ in 0..2 {
-        shop.add("R", json!([{"tag": "X", "quantity": 1}])).unwrap();
+        shop.add("R", json!([{"tag": "X", "quantity": 1, "perpetual": true}])).unwrap();
     }
     let after = |after: u64, member: &str| -> Value {
         let events = shop.ask(json!({"event-feed": {"after": after, "limit": 3}})).unwrap();
         events.as_array().unwrap().iter().map(|event| event[member].clone()).collect()
     };
-    assert_eq!([after(0, "seq"), after(9_999, "message")], [json!([8, 9, 10]), json!(["10000", "10001", "10002"])]);
+    assert_eq!([after(0, "seq"), after(9_999, "message")], [json!([9, 10, 11]), json!(["10000", "10001", "10002"])]);
     assert_eq!(after(10_004, "seq"), json!([10_005, 1_010_006, 1_010_007]));
     // The shop has seen 500 events that the backup does not have.
-    assert_eq!(after(10_505, "kind"), json!(["restored", "order-added"]));
+    assert_eq!(after(10_505, "kind"), json!(["restored", "order-added", "subscription-changed"]));
 }
 
 const CLIENT: &str = r#"

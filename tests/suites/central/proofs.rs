@@ -19,7 +19,7 @@ async fn a_proof_has_the_policy_and_the_terms_of_all_that_cover_the_license() {
     let shop = Shop::new();
     let policy = json!({"grace_days": 10, "borrow_days": 120, "attributes": {"edition": "pro"}});
     let lines = json!([
-        {"tag": "TOP", "name": "Top", "quantity": 1},
+        {"tag": "TOP", "name": "Top", "quantity": 1, "perpetual": true},
         {"tag": "MID", "name": "Mid", "quantity": 2, "days": 5, "covered_by": ["TOP"]},
         {"tag": "X", "quantity": 3, "days": 14, "covered_by": ["MID"], "policy": policy},
     ]);
@@ -85,7 +85,7 @@ async fn each_increase_of_licenses_that_were_freed_early_is_on_record() {
 #[tokio::test]
 async fn the_server_warns_before_and_after_its_proofs_expire() {
     let shop = Shop::new();
-    shop.add("A", json!([{"tag": "X", "quantity": 1}])).unwrap();
+    shop.add("A", json!([{"tag": "X", "quantity": 1, "perpetual": true}])).unwrap();
     shop.register().await;
     let on = |day| shop.warnings_at(shop.now() + day * Millis::DAY);
     assert_eq!(on(119), []);
@@ -112,7 +112,7 @@ fn allow_offline(shop: &Shop, terms: Value) {
 #[tokio::test]
 async fn proofs_follow_the_offline_period() {
     let shop = Shop::new();
-    shop.add("A", json!([{"tag": "X", "quantity": 1}])).unwrap();
+    shop.add("A", json!([{"tag": "X", "quantity": 1, "perpetual": true}])).unwrap();
     allow_offline(&shop, json!({"days": 400}));
     assert_eq!(proof(&shop, &shop.register().await.proofs, "X")["expires"], shop.now() + 490 * Millis::DAY);
     assert_eq!(shop.warnings_at(shop.now() + 400 * Millis::DAY), []);
@@ -145,7 +145,7 @@ async fn a_response_file_lasts_for_the_paid_term_and_its_server_is_accepted_as_l
     for (line, days) in [
         (json!({"tag": "X", "quantity": 1, "days": 365}), 455),
         (json!({"tag": "X", "quantity": 1, "days": 30}), 180),
-        (json!({"tag": "X", "quantity": 1}), 3_650),
+        (json!({"tag": "X", "quantity": 1, "perpetual": true}), 3_650),
         (json!({"tag": "X", "quantity": 1, "days": 365, "billing": "usage"}), 180),
     ] {
         let shop = air_gapped(line).await;
@@ -189,7 +189,7 @@ async fn a_server_that_comes_online_has_the_usual_periods_again() {
 
 #[tokio::test]
 async fn the_vendor_can_shorten_the_life_of_a_response_file() {
-    let shop = air_gapped(json!({"tag": "X", "quantity": 1})).await;
+    let shop = air_gapped(json!({"tag": "X", "quantity": 1, "perpetual": true})).await;
     allow_offline(&shop, json!({"days": 90}));
     assert_eq!(exchange_files(&shop).await, Ok(180));
     shop.advance_to(shop.now() + 90 * Millis::DAY);
@@ -223,7 +223,7 @@ async fn overdue_alerts_follow_the_offline_period() {
 async fn a_permanent_proof_makes_no_subscription_perpetual() {
     let shop = Shop::new();
     let subscription = json!({"tag": "SUB", "name": "Sub", "quantity": 1, "last_day": "2032-12-31"});
-    shop.add("A", json!([{"tag": "X", "quantity": 2}, subscription])).unwrap();
+    shop.add("A", json!([{"tag": "X", "quantity": 2, "perpetual": true}, subscription])).unwrap();
     shop.add("B", (1..100).map(|days| json!({"tag": "X", "quantity": 1, "days": days})).collect()).unwrap();
     allow_offline(&shop, json!({"permanent_proof": true}));
     let proofs = shop.register().await.proofs;
@@ -239,7 +239,7 @@ async fn a_permanent_proof_makes_no_subscription_perpetual() {
 #[tokio::test]
 async fn a_temporary_upgrade_is_announced_and_not_proven_for_ever() {
     let shop = Shop::new();
-    shop.add("A", json!([{"tag": "X", "quantity": 2}])).unwrap();
+    shop.add("A", json!([{"tag": "X", "quantity": 2, "perpetual": true}])).unwrap();
     let policy = json!({"attributes": {"edition": "pro"}});
     shop.add("B", json!([{"tag": "X", "quantity": 1, "last_day": "2030-02-28", "policy": policy}])).unwrap();
     allow_offline(&shop, json!({"permanent_proof": true}));

@@ -121,7 +121,7 @@ async fn servers_learn_new_names_and_a_code_outlives_a_rename() {
 fn a_product_and_its_transfer_outlive_a_backup_that_lacks_the_whole_server() {
     const SALE: &str = "
         central customer create A/S --virtual-account V
-        central order add --smart-account A/S --virtual-account V --license S --quantity 5 --reference I1 --yes
+        central order add --smart-account A/S --virtual-account V --license S --quantity 5 --perpetual --reference I1 --yes
         central settings set public-host central.example.com
         code = central invite A/S --virtual-account V";
     let mut site = Site::new(Path::new(env!("CARGO_BIN_EXE_licraft")));

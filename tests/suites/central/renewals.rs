@@ -21,7 +21,7 @@ fn a_line_is_listed_for_its_last_90_days_until_something_follows() {
     shop.act("renew", "A", json!({"reference": "A2", "days": 365, "quantity": 1})).unwrap();
     assert_eq!(ending(), json!([["B", 90]]));
     shop.act("cancel", "A2", json!({})).unwrap();
-    shop.add("B2", json!([{"tag": "X", "quantity": 4, "first_day": "2030-04-12"}])).unwrap();
+    shop.add("B2", json!([{"tag": "X", "quantity": 4, "perpetual": true, "first_day": "2030-04-12"}])).unwrap();
     assert_eq!(ending(), json!([["A", 89], ["B", 90]]));
     shop.act("change", "B2", json!({"quantity": 5})).unwrap();
     shop.act("cancel", "A", json!({"from": "2030-02-01"})).unwrap();

@@ -103,7 +103,7 @@ async fn programs_can_do_the_same_as_the_command_line() {
     let rest = Rest::new(&scene.central, &["--description", "orders"]);
     let made = rest.ok("POST", "/accounts", Some(json!({"smart_account": "New", "virtual_accounts": ["A"]}))).await;
     assert_eq!(made["done"], "Created smart account New, virtual account New/A.");
-    let entitle = json!({"smart_account": "New", "virtual_account": "A", "tag": "BASE", "name": "Base", "quantity": 3, "billing": "usage"});
+    let entitle = json!({"smart_account": "New", "virtual_account": "A", "tag": "BASE", "name": "Base", "quantity": 3, "perpetual": true, "billing": "usage"});
     rest.ok("POST", "/entitlements", Some(entitle)).await;
     rest.ok("PATCH", "/accounts/New/virtual-accounts/A", Some(json!({"name": "B"}))).await;
     rest.ok("PATCH", "/accounts/New", Some(json!({"name": "Newer"}))).await;

@@ -47,7 +47,7 @@ async fn forgotten_usage_records_stay_in_the_sums_and_do_not_count_again() {
 async fn orders_and_closed_accounts_stay_ten_years_after_their_end() {
     let shop = Shop::new();
     shop.add("ends", json!([{"tag": "X", "quantity": 1, "last_day": "2030-12-31"}])).unwrap();
-    let add = of_customer(json!({"reference": "stays", "lines": [{"tag": "X", "quantity": 5}]}));
+    let add = of_customer(json!({"reference": "stays", "lines": [{"tag": "X", "quantity": 5, "perpetual": true}]}));
     shop.ask(json!({"keyed": {"key": "k", "request": {"order": {"add": add}}}})).unwrap();
     shop.register().await;
     shop.send(&mut SyncRequest { closing: true, usage: vec![], ..shop.next_request().await });
@@ -91,7 +91,7 @@ fn first_audit_entry(shop: &Shop) -> Value {
 #[test]
 fn no_number_of_audit_entries_pushes_out_the_older_ones() {
     let shop = with_old_audit_log(Shop::new(), 100_002);
-    shop.add("R", json!([{"tag": "X", "quantity": 1}])).unwrap();
+    shop.add("R", json!([{"tag": "X", "quantity": 1, "perpetual": true}])).unwrap();
     assert_eq!(first_audit_entry(&shop)["seq"], 3);
 }
 
@@ -104,7 +104,7 @@ fn audit_entries_stay_as_long_as_the_orders_of_their_time() {
     assert_eq!(first_audit_entry(&shop)["seq"], 1);
     live_until(&shop, "2045-12");
     assert!(first_audit_entry(&shop)["action"].as_str().unwrap().starts_with("order"));
-    shop.add("new", json!([{"tag": "X", "quantity": 1}])).unwrap();
+    shop.add("new", json!([{"tag": "X", "quantity": 1, "perpetual": true}])).unwrap();
     live_until(&shop, "2046-02");
     assert_eq!(first_audit_entry(&shop)["at"], midnight("2045-12-02") + Millis::DAY / 2);
 }

@@ -1,6 +1,6 @@
 //! A vendor sells by subscription, in the web UI, on the command line and in REST.
 
-use super::customer_pages::hidden_fields;
+use super::customer_pages::{edit_fields, hidden_fields};
 use super::pages::{Browser, Page, signed_in};
 use super::rest::{Rest, http};
 use super::*;
@@ -82,32 +82,30 @@ async fn buttons_change_the_subscription_and_an_order_beside_it_warns() {
     customer.says(&format!("S-1 10 of BASE {} Active", day(60)));
     assert!(customer.text.find(">Subscriptions</h2>").unwrap() < customer.text.find(">Licenses</h2>").unwrap());
     let form = link(&customer, "S-1");
-    let history = ann.get(&link(&customer, "History")).await;
+    ann.get(&link(&customer, "History")).await.says("Subscription S-1");
     let renewals = ann.get("/renewals").await;
-    for page in [&customer, &history, &renewals, &ann.get("/subscriptions").await, &ann.get("/catalog").await] {
-        for order in ["/orders/new", "/orders/renew", "/orders/change", "/orders/cancel"] {
-            assert!(!page.text.contains(order), "{order} in {}", page.text);
-        }
-    }
-    assert_eq!(ann.get(&link(&renewals, "Renew")).await.location.as_ref(), Some(&form));
+    let renewal = link(&renewals, "Renew");
+    assert!(renewal.ends_with("&renew=term"), "{renewal}");
+    ann.get(&renewal).await.says("Subscription S-1");
 
     // The button of a row with 5 missing licenses.
     let more = ann.get(&format!("{}&quantity=5", link(&customer, "Sell"))).await.location.unwrap();
-    assert!(more.starts_with(&form) && ann.get(&more).await.text.contains(r#"value="15""#), "{more}");
-    let state =
-        [("subscription", "S-1"), ("tag", "BASE"), ("quantity", "15"), ("status", "active"), ("last", &day(60))];
-    confirm(&mut ann, &more, &state).await;
+    let edit = ann.get(&more).await;
+    assert!(more.starts_with(&form) && edit.text.contains(r#"value="15""#), "{more}");
+    let last_day = day(60);
+    let state = vec![("tag", "BASE"), ("quantity", "15"), ("status", "active"), ("last", last_day.as_str())];
+    confirm(&mut ann, &more, &[edit_fields(&edit), state].concat()).await;
     let has = || json_of(&central, "subscription show S-1")["holdings"][0]["today"].clone();
     assert_eq!(has(), 15);
 
     let account = "--smart-account Acme --virtual-account Default --license BASE";
-    for command in [
-        format!("order add {account} --quantity 5 --days 9"),
-        format!("entitle {account} --quantity 2"),
-        "order change S-1 --quantity 16".into(),
-    ] {
-        assert!(run(&central, &command).contains("`licraft central subscription set S-1`"), "{command}");
+    for command in
+        [format!("order add {account} --quantity 5 --days 9"), format!("entitle {account} --quantity 2 --perpetual")]
+    {
+        let said = run(&central, &command);
+        assert!(said.contains("Subscription S-1 already has 15 of BASE, and the customer gets both."), "{said}");
     }
+    run(&central, "order change S-1 --quantity 16");
     assert_eq!(has(), 23);
 }
 
@@ -115,7 +113,7 @@ async fn buttons_change_the_subscription_and_an_order_beside_it_warns() {
 async fn subscriptions_are_listed_and_only_those_that_need_a_call_expire() {
     let central = Central::start().await;
     let set = |rest: &str, days| run(&central, &format!("subscription set {rest} --paid-until {}", day(days)));
-    set("monthly --customer cus_1 --customer-name Acme --item BASE=1", 30);
+    set("monthly --customer cus_1 --customer-name Acme --item BASE=1 --billing-period monthly", 30);
     set("leaving --customer cus_1 --item BASE=2 --ends", 30);
     set("trial --customer cus_2 --item BASE=3 --status trial", 14);
     set("yearly --customer cus_2 --item BASE=4", 60);
@@ -123,7 +121,8 @@ async fn subscriptions_are_listed_and_only_those_that_need_a_call_expire() {
     run(&central, "subscription set refunded --status cancelled --yes");
 
     let listed = json_of(&central, "subscription list");
-    let states = listed.as_array().unwrap().iter().map(|row| format!("{} {}", row["subscription"], row["state"]));
+    let sold = listed.as_array().unwrap().iter().filter(|row| row["smartAccount"] != "Example");
+    let states = sold.map(|row| format!("{} {}", row["subscription"], row["state"]));
     let states = states.collect::<Vec<_>>().join(", ").replace('"', "");
     assert_eq!(states, "monthly active, leaving ends, trial trial, yearly active, refunded cancelled");
     let rows = Rest::new(&central, &["--billing"]).ok("GET", "/subscriptions?customer=cus_1", None).await;
@@ -157,7 +156,7 @@ async fn a_customer_is_found_by_name_and_by_external_id() {
     set("S-5 --customer-name cus_1");
     let owners = json_of(&central, "subscription list");
     let owners: Vec<_> = owners.as_array().unwrap().iter().map(|row| row["smartAccount"].clone()).collect();
-    assert_eq!(owners, ["Acme", "Acme", "Acme", "Fresh", "Plain"]);
+    assert_eq!(owners, ["Acme", "Acme", "Acme", "Example", "Fresh", "Plain"]);
     assert_eq!(json_of(&central, "customer show cus_1")["smartAccount"], "Acme");
     run(&central, "order add --smart-account cus_1 --virtual-account Default --license BASE=1 --days 9");
     signed_in(&central, &["ann"]).await.get("/customer?name=cus_1").await.says("S-3");
@@ -191,8 +190,11 @@ async fn the_release_date_is_an_option_and_a_mistyped_attribute_is_reported() {
 
     for mistyped in ["licraft.release_date=required", "licraft.release-date=true", "licarft.release-date=required"] {
         let account = "--smart-account Example --virtual-account Default --license BASE";
-        for command in ["catalog set BASE --yes".into(), format!("entitle {account}"), format!("order add {account}=1")]
-        {
+        for command in [
+            "catalog set BASE --yes".into(),
+            format!("entitle {account}"),
+            format!("order add {account}=1 --perpetual"),
+        ] {
             assert!(
                 run(&central, &format!("{command} --attribute {mistyped}")).contains("enforces nothing"),
                 "{command}"

@@ -90,28 +90,37 @@ fn a_seller_sells_and_imports_only_what_is_in_the_catalog() {
     };
     let before = shop_state(&shop);
     for request in [
-        order(json!({"tag": "NEW", "name": "New", "quantity": 1})),
-        import("Customer,License,License name,Quantity\nOther,NEW,New,3\n"),
-        import("Serial number,License,Quantity\nPAK-1,X,3\n"),
+        order(json!({"tag": "NEW", "name": "New", "quantity": 1, "perpetual": true})),
+        import("Customer,License,License name,Quantity,Last day\nOther,NEW,New,3,perpetual\n"),
+        import("Serial number,License,Quantity,Last day\nPAK-1,X,3,perpetual\n"),
     ] {
         assert!(is_denied(&shop, Role::Seller, request.clone()), "{request:?}");
     }
     assert_eq!(shop_state(&shop), before);
 
-    for request in [order(json!({"tag": "X", "quantity": 2})), import("Customer,License,Quantity\nOther,X,3\n")] {
+    for request in [
+        order(json!({"tag": "X", "quantity": 2, "perpetual": true})),
+        import("Customer,License,Quantity,Last day\nOther,X,3,perpetual\n"),
+    ] {
         shop.service.request(&colleague(Role::Seller), request).unwrap();
     }
     let accounts = shop.ask_as(&colleague(Role::Reader), json!("list-accounts")).unwrap();
     assert_eq!([&accounts[0]["purchased"]["X"], &accounts[1]["purchased"]["X"]], [&json!(2), &json!(3)]);
 }
 
-const SALE: [(&str, &str); 5] =
-    [("place", "Example/Lab"), ("tag", "BASE"), ("quantity", "5"), ("perpetual", "yes"), ("confirmed", "once")];
+const SALE: [(&str, &str); 8] = [
+    ("subscription", "SALE"),
+    ("smart", "Example"),
+    ("va", "Lab"),
+    ("status", "active"),
+    ("tag", "BASE"),
+    ("quantity", "5"),
+    ("perpetual", "yes"),
+    ("confirmed", "once"),
+];
 
 const SELLER_PAGES: &str = "/accounts/new /customer/rename /customer/details /customer/move /customer/host /policy \
-    /policy/follow /orders/new /orders/renew /orders/change /orders/cancel /subscriptions/set /subscriptions/renew \
-    /subscriptions/change /subscriptions/cancel /subscriptions/reactivate /subscriptions/suspend \
-    /subscriptions/resume /import /import/checked /files /sell /sell/renewal /orders/for /catalog /registrations";
+    /policy/follow /subscriptions/set /import /import/checked /files /sell /catalog /registrations";
 
 const OPERATOR_PAGES: &str = "/users /users/role /users/password /users/factor /users/delete /tokens /tokens/revoke \
     /settings /settings/test /webhooks /webhooks/test /webhooks/delete /hosting /hosting/remove /catalog/edit \
@@ -165,7 +174,7 @@ async fn each_role_can_follow_all_its_links() {
     // With a public host, a first sale comes with an invitation.
     scene.central.ask(Request::SetSettings(vec![("public-host".into(), "localhost".into())])).await;
     let mut seller = signed_in(&scene.central, &["sam", "--role", "seller"]).await;
-    let sale = seller.post("/orders/new", &SALE).await.location.unwrap();
+    let sale = seller.post("/subscriptions/set", &SALE).await.location.unwrap();
     let state = json!({"customer_name": "Example", "virtual_account": "Default", "status": "active",
         "paid_until": "2099-12-31", "items": [{"tag": "LAB", "quantity": 2}]});
     let subscription = json!({"book": {"action": {"set": ["SUB", state]}, "options": {}}});
@@ -202,7 +211,7 @@ async fn a_new_role_applies_at_once_and_an_operator_remains() {
     central.refused(Request::SetRole { name: "sam".into(), role: Role::Billing }).await;
 
     ann.post("/users/role?name=sam", &[("role", "reader")]).await.says("User sam is now a reader");
-    assert_eq!(sam.post("/orders/new", &SALE).await.status, 403);
+    assert_eq!(sam.post("/subscriptions/set", &SALE).await.status, 403);
     assert_eq!(sam.get("/customers").await.status, 200);
     ann.get("/audit").await.says("sam, seller to reader");
     ann.post("/users", &[("name", "rita"), ("access", "reader")]).await.says("User rita is a reader");

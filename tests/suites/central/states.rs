@@ -63,7 +63,8 @@ fn one_call_sells_a_trial_add_ons_plans_months_and_a_perpetual_license() {
     let other_plan = set(state("active", &[("Z", 3), ("Y", 2)], "2031-01-14"));
     assert_eq!(["X", "Z"].map(|tag| holding(&other_plan, tag)), [has(0, "2030-12-21"), has(3, "2031-04-15")]);
     shop.go_to("2031-01-14");
-    assert_eq!(holding(&set(state("active", &[("Z", 3)], "2031-02-14")), "Z"), has(3, "2031-03-17"));
+    let month = set(with(state("active", &[("Z", 3)], "2031-02-14"), "billing_period", "monthly"));
+    assert_eq!(holding(&month, "Z"), has(3, "2031-03-17"));
     let perpetual = set(with(with(state("active", &[("Z", 3)], ""), "paid_until", Value::Null), "perpetual", true));
     assert_eq!(holding(&perpetual, "Z"), (3, None));
     // The trial, the year, the month and the perpetual license.
@@ -102,17 +103,16 @@ fn the_six_verbs_work_on_a_subscription_that_was_set() {
     assert_eq!(["X", "Y"].map(|tag| holding(&renewed, tag)), [has(10, "2031-05-11"), has(2, "2031-05-11")]);
     shop.go_to("2030-03-01");
     let changed = shop.verb("change", json!({"quantity": 1, "line": 2}), json!({}));
-    assert!(holding(&changed, "Y").0 == 1 && changed.done.contains("--final"), "{}", changed.done);
-    assert_eq!(holding(&shop.verb("suspend", json!({}), json!({})), "X"), has(0, "2030-05-30"));
+    assert_eq!(holding(&changed, "Y").0, 1);
+    assert_eq!(holding(&shop.verb("suspend", json!({}), json!({})), "X"), has(0, "2030-03-01"));
     assert_eq!(holding(&shop.verb("resume", json!({}), json!({})), "X").0, 10);
     let at_term_end = || json!({"at_term_end": true});
     assert_eq!(holding(&shop.verb("cancel", at_term_end(), json!({"final": true})), "X"), has(10, "2031-02-10"));
     assert_eq!(holding(&shop.verb("reactivate", json!({}), json!({})), "X"), has(10, "2031-05-11"));
-    assert_eq!(holding(&shop.verb("cancel", at_term_end(), json!({})), "X"), has(10, "2031-05-11"));
+    assert_eq!(holding(&shop.verb("cancel", at_term_end(), json!({})), "X"), has(10, "2031-02-10"));
     // A state that was recorded before these calls must not undo them.
     let late = with(state("active", &[("X", 99)], "2032-01-01"), "event_time", "2030-02-15T00:00:00Z");
     assert_eq!(holding(&shop.set("SUB", &late).unwrap(), "X").0, 10);
-    refuses(shop.book(json!({"subscription": ["SUB", {"resume": {}}]}), json!({"final": true})), "only a cancellation");
 }
 
 #[test]
@@ -131,7 +131,7 @@ fn a_state_takes_over_a_subscription_that_was_ordered() {
     shop.add("SUB", json!([{"tag": "X", "quantity": 5, "days": 30, "policy": {"grace_days": 0}}])).unwrap();
     shop.go_to("2030-01-20");
     let paid = shop.set("SUB", &state("active", &[("X", 5)], "2030-02-19")).unwrap();
-    assert_eq!(holding(&paid, "X"), has(5, "2030-03-22"));
+    assert_eq!(holding(&paid, "X"), has(5, "2030-05-21"));
 }
 
 #[test]
@@ -190,7 +190,7 @@ fn judge(state: &Value, reply: &OrderReply, today: u64) {
         let is_right = match wanted {
             0 => stop <= today,
             _ if state["status"] == "trial" || state["ends"] == true => stop == end,
-            _ => [30, 90].contains(&((stop - end) / Millis::DAY)),
+            _ => stop == end + 90 * Millis::DAY,
         };
         assert!(is_right, "{tag} stops on {} with {state}: {:#?}", Millis(stop).day(), (&reply.order, &reply.renewals));
     }

@@ -58,9 +58,8 @@ fn a_cancelled_subscription_goes_on_with_its_next_payment() {
 fn a_suspension_outlasts_a_renewal_and_moves_no_day() {
     let shop = subscribed();
     shop.go_to("2030-01-20");
-    let warning = send(&shop, "suspend", json!({}));
-    assert!(warning.contains("until 2030-04-20") && warning.contains("--license X --grace 0"), "{warning}");
-    shop.entitle(json!({"policy": {"grace_days": 0}})).unwrap();
+    let suspended = shop.book(action("suspend", &json!({})), json!({})).unwrap();
+    assert_eq!(suspended.holdings[0].products_stop.unwrap().to_string(), "2030-01-20", "no grace period follows");
     assert_eq!(send(&shop, "suspend", json!({})), "");
     send(&shop, "renew", json!({"months": 1}));
     assert_eq!(shop.has(["2030-01-21", "2030-02-15"]), [0, 0]);
@@ -73,8 +72,12 @@ fn a_suspension_outlasts_a_renewal_and_moves_no_day() {
 #[test]
 fn a_suspended_upgrade_loses_its_rules() {
     let shop = Shop::new();
-    shop.add("BASE", json!([{"tag": "X", "quantity": 1}])).unwrap();
-    shop.add("SUB", json!([{"tag": "X", "quantity": 1, "policy": {"attributes": {"edition": "pro"}}}])).unwrap();
+    shop.add("BASE", json!([{"tag": "X", "quantity": 1, "perpetual": true}])).unwrap();
+    shop.add(
+        "SUB",
+        json!([{"tag": "X", "quantity": 1, "perpetual": true, "policy": {"attributes": {"edition": "pro"}}}]),
+    )
+    .unwrap();
     for (verb, has_edition) in [("suspend", false), ("resume", true)] {
         send(&shop, verb, json!({}));
         assert_eq!(shop.license().policy.attributes.contains_key("edition"), has_edition);
@@ -187,10 +190,10 @@ fn a_paid_renewal_of_a_trial_has_the_rules_of_the_catalog() {
 #[test]
 fn a_sale_shows_its_policy_and_names_an_exception_or_a_similar_reference() {
     let shop = Shop::new();
-    let sale = shop.add("H2", json!([{"tag": "X", "quantity": 1}])).unwrap();
+    let sale = shop.add("H2", json!([{"tag": "X", "quantity": 1, "perpetual": true}])).unwrap();
     assert!(sale.done.contains("over-use: allow (no limit); grace: 90 days"), "{}", sale.done);
     assert_eq!(sale.quote.unwrap().warnings, [""; 0]);
-    let line = json!({"tag": "NEW", "name": "New", "quantity": 2, "policy": {"over_use": "refuse"}});
+    let line = json!({"tag": "NEW", "name": "New", "quantity": 2, "perpetual": true, "policy": {"over_use": "refuse"}});
     let warnings = shop.add("h2", json!([line])).unwrap().quote.unwrap().warnings.concat();
     assert!(warnings.contains("now has an exception for NEW") && warnings.contains("H2"), "{warnings}");
 }

@@ -81,7 +81,7 @@ async fn subscriber() -> Shop {
 #[tokio::test]
 async fn a_server_synchronizes_daily_by_default() {
     let shop = Shop::new();
-    shop.add("A", json!([{"tag": "X", "quantity": 1}])).unwrap();
+    shop.add("A", json!([{"tag": "X", "quantity": 1, "perpetual": true}])).unwrap();
     shop.register().await;
     shop.run_until(midnight("2030-01-14")).await;
     assert_eq!(shop.run_until(midnight("2030-01-21")).await.len(), 7);
@@ -90,7 +90,7 @@ async fn a_server_synchronizes_daily_by_default() {
 #[tokio::test]
 async fn new_overage_fetches_a_purchase_within_minutes_and_lasting_overage_backs_off() {
     let shop = Shop::new();
-    shop.add("A", json!([{"tag": "X", "quantity": 1}])).unwrap();
+    shop.add("A", json!([{"tag": "X", "quantity": 1, "perpetual": true}])).unwrap();
     shop.register().await;
     let start = midnight("2030-01-14") + 8 * Millis::HOUR;
     shop.run_until(start).await;
@@ -103,7 +103,7 @@ async fn new_overage_fetches_a_purchase_within_minutes_and_lasting_overage_backs
     shop.sync().await;
     let synchronized = shop.ledger.now().0;
     shop.advance_to(synchronized + Millis::MINUTE);
-    shop.add("B", json!([{"tag": "X", "quantity": 4}])).unwrap();
+    shop.add("B", json!([{"tag": "X", "quantity": 4, "perpetual": true}])).unwrap();
     shop.new_product_requests(2, "X", 2);
     let times = shop.run_until(synchronized + 12 * Millis::HOUR).await;
     assert!(matches!(times[..], [time] if (4..7).contains(&((time - synchronized) / Millis::MINUTE))), "{times:?}");

@@ -106,8 +106,13 @@ async fn other_tools_check_events_that_arrive_in_order_through_failures_and_a_ki
     let process = start();
     shop.events("all", 502, "order-added");
     shop.answer("all", all, 200);
-    let (taken, rest) = (shop.events("all", 200, "order-cancelled"), rest.at(&process.url));
+    let rest = rest.at(&process.url);
     let events = rest.ok("GET", &format!("/events?after={}", listed["webhooks"][0]["after"]), None).await;
+    let mut taken = Vec::new();
+    until("all events", || {
+        taken = shop.events("all", 200, "order-cancelled");
+        taken.len() >= events["events"].as_array().unwrap().len()
+    });
     assert_eq!(taken.iter().map(|event| event["data"].clone()).collect::<Value>(), events["events"]);
     assert_eq!(taken[0]["id"], refused["id"]);
 

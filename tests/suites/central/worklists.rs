@@ -29,7 +29,7 @@ async fn compare(central: &Central, browser: &mut Browser) -> Vec<&'static str> 
         let purchased = account["purchased"].get("BASE");
         positions.extend(purchased.map(|count| json!({"name": account["smart_account"], "count": count})));
     }
-    let line = [(0, "smart_account"), (5, "days_left"), (6, "quantity"), (7, "in_use"), (8, "order")];
+    let line = [(0, "smart_account"), (5, "days_left"), (6, "quantity"), (7, "in_use"), (9, "order")];
     let lists: [(_, _, &[_]); 8] = [
         ("/renewals?", &due["ending"], &line),
         ("/renewals/lapsed?", &due["lapsed"], &line),
