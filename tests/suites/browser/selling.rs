@@ -59,7 +59,7 @@ fn wins_customer(vendor: &Browser, name: &str, quantity: &str) -> String {
     set_day(vendor, "last", 60);
     let id = format!("SUB-{quantity}");
     step(vendor, &[("subscription", &id), ("quantity", quantity)], "Continue", &format!("adds {quantity} of STUDIO"));
-    step(vendor, &[], SAVE, "Customer totals across all orders");
+    step(vendor, &[], SAVE, "Customer totals across all subscriptions");
     step(vendor, &[], &format!("{name}/Default"), "No server");
     invitation
 }
@@ -98,7 +98,7 @@ fn a_vendor_sells_renews_refunds_and_hosts() {
     set_day(vendor, "last", 425);
     step(vendor, &[("quantity", "8")], "Continue", "with 8 of STUDIO");
     assert_eq!(faults_here(vendor, "central-renewal-confirmation"), [""; 0]);
-    step(vendor, &[], SAVE, "Customer totals across all orders");
+    step(vendor, &[], SAVE, "Customer totals across all subscriptions");
     suspends_and_resumes(vendor);
     step(vendor, &[], "Renewals", "No subscriptions expire soon.");
 
@@ -110,7 +110,7 @@ fn a_vendor_sells_renews_refunds_and_hosts() {
     step(vendor, &[], "Continue", "8 0");
     vendor.says("3 of STUDIO were in use at the last synchronization");
     assert_eq!(faults_here(vendor, "central-refund"), [""; 0]);
-    step(vendor, &[], SAVE, "Customer totals across all orders");
+    step(vendor, &[], SAVE, "Customer totals across all subscriptions");
     assert_eq!(faults_here(vendor, "central-refunded"), [""; 0]);
     synchronize();
     asks(&lab, "north", 3, "an order has ended or was cancelled");

@@ -125,7 +125,7 @@ pub const CENTRAL: &[Page] = &[
     page("central-overview", "/"),
     page("central-accounts", "/accounts"),
     page("central-new-customer", "/accounts/new"),
-    page("central-new-order", "/orders/new?smart=Example+Corp"),
+    page("central-new-subscription", "/subscriptions/set?smart=Example+Corp"),
     page("central-customers", "/customers"),
     page("central-catalog", "/catalog"),
     page("central-new-license", "/catalog/edit"),

@@ -67,7 +67,7 @@ impl Subscription {
         let (tag, paid_until) = (self.tag, self.unpaid_from - 1.day());
         format!(
             "central subscription set SUB-{tag} --customer cus_1 --customer-name Example --item {tag}=2 {options} \
-             --paid-until {paid_until} --yes --event-time {today}T{hour:02}:00:00Z"
+             --billing-period monthly --paid-until {paid_until} --yes --event-time {today}T{hour:02}:00:00Z"
         )
     }
 
