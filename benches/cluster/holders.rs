@@ -24,7 +24,7 @@ const BATCH: usize = 50;
 const SETTLE: Duration = Duration::from_secs(10);
 
 pub fn prepare(system: &mut System) -> Result<()> {
-    let sale = "entitle --license SEAT --name Seat --quantity 1000000 --overage refuse --lease 3600";
+    let sale = "entitle --license SEAT --name Seat --quantity 1000000 --perpetual --overage refuse --lease 3600";
     let customer = ["--smart-account", "Example Corp", "--virtual-account", "Headquarters"];
     system.central(&Vec::from_iter(sale.split(' ').chain(customer)))?;
     system.start_central()?;

@@ -27,8 +27,9 @@ impl Jobs {
     pub fn new(system: &mut System, pools: &[(&str, usize)], lease: u64) -> Result<Self> {
         net::raise_file_limit();
         for (tag, quantity) in pools {
-            let what =
-                format!("entitle --license {tag} --name {tag} --quantity {quantity} --overage refuse --lease {lease}");
+            let what = format!(
+                "entitle --license {tag} --name {tag} --quantity {quantity} --perpetual --overage refuse --lease {lease}"
+            );
             let to = ["--smart-account", "Example Corp", "--virtual-account", "Headquarters"];
             system.central(&what.split(' ').chain(to).collect::<Vec<_>>())?;
         }

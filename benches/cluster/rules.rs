@@ -17,7 +17,10 @@ const SEATS: usize = PRODUCTS + RESERVING_USERS;
 
 fn with_seats() -> Result<System> {
     let mut system = System::build()?;
-    let sale = format!("entitle --license SOLVER --name Solver --quantity {} --overage refuse --lease 3600", 2 * SEATS);
+    let sale = format!(
+        "entitle --license SOLVER --name Solver --quantity {} --perpetual --overage refuse --lease 3600",
+        2 * SEATS
+    );
     let customer = ["--smart-account", "Example Corp", "--virtual-account", "Headquarters"];
     system.central(&Vec::from_iter(sale.split(' ').chain(customer)))?;
     system.start_central()?;

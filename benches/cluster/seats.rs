@@ -18,7 +18,9 @@ pub fn measure(runs: usize, time: Duration, quick: bool) -> Result<Vec<Row>> {
     net::raise_file_limit();
     let mut system = System::build()?;
     for (tag, quantity) in [("HOT", HOT_SEATS), ("KEPT", 300_000), ("NEW", 300_000)] {
-        let what = format!("entitle --license {tag} --name {tag} --quantity {quantity} --overage refuse --lease 180");
+        let what = format!(
+            "entitle --license {tag} --name {tag} --quantity {quantity} --perpetual --overage refuse --lease 180"
+        );
         let to = ["--smart-account", "Example Corp", "--virtual-account", "Headquarters"];
         system.central(&what.split(' ').chain(to).collect::<Vec<_>>())?;
     }

@@ -139,7 +139,7 @@ fn a_hard_limit_cuts_products_off(site: &Site<'_>) {
         renewals["unmet"] == json!([])
     });
 
-    site.sell("--license ENHANCED --quantity 47");
+    site.sell("--license ENHANCED --quantity 47 --perpetual");
     site.json("sync now");
     site.says("agent renew --dir products/calls-1", 0, "Enhanced User");
     site.says("agent renew --dir products/calls-2", 0, "Enhanced User");
@@ -289,7 +289,7 @@ fn scripts_read_the_seat_history(site: &Site<'_>, denied_at: &str) {
 }
 
 fn parallel_jobs_count_separately_and_learn_their_limits(site: &Site<'_>) {
-    site.sell("--license MESH --name Mesh --quantity 2 --overage refuse --lease 30");
+    site.sell("--license MESH --name Mesh --quantity 2 --perpetual --overage refuse --lease 30");
     site.json("sync now");
     let made = site.json("token create --ephemeral");
     let connection = made["connection"].as_str().unwrap();
@@ -326,7 +326,7 @@ fn parallel_jobs_count_separately_and_learn_their_limits(site: &Site<'_>) {
 }
 
 fn commands_infer_what_they_can(site: &Site<'_>) {
-    site.sell("--license SOLVER --name Solver --quantity 2 --overage refuse --lease 30");
+    site.sell("--license SOLVER --name Solver --quantity 2 --perpetual --overage refuse --lease 30");
     site.json("sync now");
     site.json("license transfer SOLVER --from Default --to Other --quantity 2");
     site.says("rules deny SOLVER --user eve", 0, "in virtual account Other");
@@ -359,7 +359,7 @@ fn one_file_has_all_rules(site: &Site<'_>) {
     write("all.toml", &site.run("rules export").1);
     site.says("rules diff all.toml --exit-code", 0, "No changes.");
 
-    site.sell("--license OPEN --name Open --quantity 2");
+    site.sell("--license OPEN --name Open --quantity 2 --perpetual");
     site.json("sync now");
     site.says("rules reserve OPEN --user ann 1", 1, "licraft rules overage OPEN refuse");
     for (table, next_step) in [("", "licraft rules overage OPEN refuse"), ("[overage]", "under [overage]")] {
@@ -374,7 +374,7 @@ fn one_file_has_all_rules(site: &Site<'_>) {
     site.says("rules apply site.toml", 2, "--yes");
     site.says("rules apply site.toml --yes", 0, "- group students");
     site.says("group list --virtual-account Other", 0, "design");
-    site.sell("--license LATER --name Later --quantity 2");
+    site.sell("--license LATER --name Later --quantity 2 --perpetual");
     site.json("sync now");
     site.says("rules explain LATER --user bob", 0, "only allow user ann");
 
@@ -391,7 +391,7 @@ fn one_file_has_all_rules(site: &Site<'_>) {
 }
 
 fn an_idle_seat_goes_to_a_waiter(site: &Site<'_>) {
-    site.sell("--license EDITOR --name Editor --quantity 2 --overage refuse --lease 9");
+    site.sell("--license EDITOR --name Editor --quantity 2 --perpetual --overage refuse --lease 9");
     site.json("sync now");
     site.json("rules idle EDITOR 1s");
     let token = site.json("token create --ephemeral");

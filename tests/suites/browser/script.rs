@@ -89,7 +89,7 @@ fn fill(lab: &Lab) {
     let bound = ["--smart-account", NAMED, "--virtual-account", NAMED, "--requested-by", HOSTILE];
     lab.run(PRIMARY, &[&["account", "request", NAMED][..], &bound].concat());
     let place = ["--smart-account", "Example Corp", "--virtual-account", "Headquarters"];
-    let what = ["entitle", "--license", "HOSTILE", "--name", HOSTILE, "--quantity", "3"];
+    let what = ["entitle", "--license", "HOSTILE", "--name", HOSTILE, "--quantity", "3", "--perpetual"];
     lab.central(&[&what[..], &place].concat());
     lab.run(PRIMARY, &["sync", "now", "--account", ACCOUNT]);
 }

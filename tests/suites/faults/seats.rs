@@ -28,7 +28,7 @@ impl Seats {
     pub fn start(cluster: &Cluster) -> Self {
         let order = format!(
             "central entitle --smart-account Corp --virtual-account TEST-1 --license SEAT --name Seat --quantity {SEATS} \
-             --overage refuse --lease 5"
+             --perpetual --overage refuse --lease 5"
         );
         cluster.central(&order.split(' ').collect::<Vec<_>>());
         cluster.run(PRIMARY, &["sync", "now", "--account", "TEST-1"]);

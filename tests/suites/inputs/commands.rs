@@ -100,7 +100,7 @@ fn central_refuses_twins() {
     let dir = tempfile::tempdir().unwrap();
     let run =
         |line: &str| licraft().arg("central").args(line.split(' ')).arg("--dir").arg(dir.path().join("c")).assert();
-    let entitle = "entitle --smart-account Müller --virtual-account Lab --name One --quantity 5 --license";
+    let entitle = "entitle --smart-account Müller --virtual-account Lab --name One --quantity 5 --perpetual --license";
     run("init --name Vendor").success();
     run("customer create Müller --virtual-account Lab").success();
     run(&format!("{entitle} TAG1")).success();

@@ -62,7 +62,7 @@ fn an_old_token_of_central_books_an_order() {
     let (central, token) = (site.central(), site.shown["central token"].as_str().unwrap());
     let order = json!({
         "smart_account": "Example", "virtual_account": "Branch", "tag": "NEW", "name": "New", "quantity": 7,
-        "term_end": null, "billing": "prepaid", "export_controlled": true, "covered_by": ["BASE"],
+        "term_end": null, "perpetual": true, "billing": "prepaid", "export_controlled": true, "covered_by": ["BASE"],
     });
     assert_eq!(call(&central, token, "POST", "/api/v1/entitlements", order).0, 200);
     let (_, found) =

@@ -30,7 +30,7 @@ fn accounts_work_with_files_only_and_the_active_node_may_change_in_between() {
     vendor.run(&["central", "init", "--name", "Vendor"]);
     vendor.run(&["central", "customer", "create", "Corp", "--virtual-account", "TEST-1"]);
     let entitle = |quantity: &str| {
-        let what = ["central", "entitle", "--license", "BASE", "--name", "Base", "--quantity", quantity];
+        let what = ["central", "entitle", "--license", "BASE", "--name", "Base", "--quantity", quantity, "--perpetual"];
         vendor.run(&[&what[..], &["--smart-account", "Corp", "--virtual-account", "TEST-1"]].concat())
     };
     entitle("5");

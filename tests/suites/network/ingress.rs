@@ -103,7 +103,7 @@ fn a_drill_warns_if_its_gap_endangers_a_lease_in_use() {
     let cluster = &mut cloud.cluster;
     cluster.licensed();
     let order = "central entitle --smart-account Corp --virtual-account TEST-1 --license BASE --name Base \
-                 --quantity 2 --lease 15";
+                 --quantity 2 --perpetual --lease 15";
     cluster.central(&Vec::from_iter(order.split(' ')));
     cluster.run(PRIMARY, &["sync", "now"]);
     cluster.register_at("solver", FQDN);

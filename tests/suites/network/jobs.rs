@@ -86,7 +86,7 @@ impl Farm {
         farm.cluster.licensed();
         let order = format!(
             "central entitle --smart-account Corp --virtual-account TEST-1 --license SOLVER --name Solver --quantity {seats} \
-             --overage refuse --lease {lease}"
+             --perpetual --overage refuse --lease {lease}"
         );
         farm.cluster.central(&order.split(' ').collect::<Vec<_>>());
         farm.cluster.run(PRIMARY, &["sync", "now", "--account", "TEST-1"]);

@@ -24,8 +24,8 @@ impl Site {
     fn open() -> Self {
         let mut cluster = Cluster::alone();
         cluster.licensed();
-        let order =
-            "central entitle --smart-account Corp --virtual-account TEST-1 --license SEAT --name Seat --quantity 9";
+        let order = "central entitle --smart-account Corp --virtual-account TEST-1 --license SEAT --name Seat \
+                     --quantity 9 --perpetual";
         cluster.central(
             &[&order.split(' ').collect::<Vec<_>>()[..], &["--lease", LEASE, "--overage", "allow", "--borrow", "7"]]
                 .concat(),

@@ -7,7 +7,7 @@ fn seats_stay_with_running_products_through_a_failover() {
     let mut cluster = Cluster::deployed(VIP);
     cluster.licensed();
     let order = "central entitle --smart-account Corp --virtual-account TEST-1 --license BASE --name Base --quantity 2 \
-                 --overage refuse --lease 15 --borrow 7 --attribute edition=pro";
+                 --perpetual --overage refuse --lease 15 --borrow 7 --attribute edition=pro";
     cluster.central(&order.split(' ').collect::<Vec<_>>());
     cluster.run(PRIMARY, &["sync", "now", "--account", "TEST-1"]);
     assert!(cluster.run(PRIMARY, &["license", "show", "BASE"]).contains("edition=pro"));

@@ -241,7 +241,7 @@ async fn sell(with_queue: bool) -> Result<String> {
     let queued = [(SOLVER, "--overage allow --lease 60 --borrow 1"), (MESHER, "--overage allow --lease 60")];
     for (license, rules) in limited.into_iter().chain(queued.into_iter().filter(|_| with_queue)) {
         let order = format!("--license {0} --name {0} --quantity {1}", license.tag, license.quantity);
-        central(&format!("entitle {customer} {order} {rules}")).await?;
+        central(&format!("entitle {customer} {order} --perpetual {rules}")).await?;
     }
     central(&format!("settings set public-host {CENTRAL}")).await?;
     field(&central("invite Corp -o json").await?, "code")

@@ -487,7 +487,7 @@ impl Cluster {
         let to = ["--smart-account", "Corp", "--virtual-account", "TEST-1"];
         for (tag, name, quantity) in entitlements {
             let what = ["central", "entitle", "--license", tag, "--name", name, "--quantity", &quantity.to_string()];
-            own(&[&what[..], &to].concat());
+            own(&[&what[..], &to, &["--perpetual"]].concat());
         }
         let host = self.lab.host(CENTRAL);
         let listen = format!("{}:8444", host.address());

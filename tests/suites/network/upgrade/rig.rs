@@ -85,7 +85,7 @@ impl Products {
     pub fn start(cluster: &mut Cluster, program: &Path) -> Self {
         cluster.licensed_for(&[("BASE", "Base", 100_000)]);
         let order = "central entitle --smart-account Corp --virtual-account TEST-1 --license SEAT --name Seat \
-                     --quantity 2 --overage refuse --lease 15";
+                     --quantity 2 --perpetual --overage refuse --lease 15";
         cluster.central(&order.split(' ').collect::<Vec<_>>());
         cluster.run(PRIMARY, &["sync", "now", "--account", "TEST-1"]);
         for (desk, granted) in [("desk-1", true), ("desk-2", true), ("rival", false)] {

@@ -95,7 +95,7 @@ impl Site {
         let listen = format!("{}:8445", self.cluster.host(CENTRAL).address());
         self.central(ACME, "init --name Acme");
         self.central(ACME, "customer create Corp --virtual-account TEST-1");
-        self.central(ACME, &format!("entitle {CUSTOMER} --license BASE --name Base --quantity 50"));
+        self.central(ACME, &format!("entitle {CUSTOMER} --license BASE --name Base --quantity 50 --perpetual"));
         self.central(ACME, &format!("settings set public-host {listen}"));
         let code = text(&self.central(ACME, "invite Corp"), "code");
         let root = CertificateDer::from_pem_file(self.root(ACME)).unwrap();

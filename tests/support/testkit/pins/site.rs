@@ -199,8 +199,14 @@ impl Site {
     /// The same, and the error if the command fails.
     pub fn attempt(&mut self, line: &str) -> (Value, Option<String>) {
         let (node, line) = line.strip_prefix('@').and_then(|rest| rest.split_once(' ')).unwrap_or((NODES[0], line));
+        let filled = self.fill(line);
+        let mut words: Vec<_> = filled.split_whitespace().collect();
+        // Up to release 0.7.0, a term without an end is perpetual, and `entitle` and `order add` lack this option.
+        if words.contains(&"--perpetual") && !self.has_option(&words, "--perpetual") {
+            words.retain(|word| *word != "--perpetual");
+        }
         let mut command = self.runner(&self.program)();
-        command.args(["-o", "json", "--socket", &format!("run/{node}.sock")]).args(self.fill(line).split_whitespace());
+        command.args(["-o", "json", "--socket", &format!("run/{node}.sock")]).args(words);
         let output = command.output().unwrap();
         let values: Result<Vec<Value>, _> = serde_json::Deserializer::from_slice(&output.stdout).into_iter().collect();
         let value = match values.unwrap_or_else(|error| panic!("`{line}` prints no JSON ({error}): {output:?}")) {
@@ -209,6 +215,13 @@ impl Site {
         };
         self.printed.push((line.to_owned(), value.clone()));
         (value, (!output.status.success()).then(|| String::from_utf8_lossy(&output.stderr).into_owned()))
+    }
+
+    /// Whether the site's binary has this option for the command with which `words` start.
+    fn has_option(&self, words: &[&str], option: &str) -> bool {
+        let command = words.iter().take_while(|word| !word.starts_with('-'));
+        let help = self.runner(&self.program)().args(command).arg("--help").output().unwrap();
+        String::from_utf8_lossy(&help.stdout).contains(option)
     }
 
     fn readopt(&mut self, account: &str) {
