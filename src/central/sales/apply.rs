@@ -14,10 +14,8 @@ use orders::{AddOrder, Booked, Booking, Context, OrderAction, OrderReply, Quote,
 pub fn apply_order(snapshot: &Snapshot, mut booking: Booking, change: &mut Change) -> Result<Box<OrderReply>> {
     let change = if booking.options.dry_run { &mut change.clone() } else { change };
     let identity = identify(snapshot, &mut booking.action)?;
-    let is_final = booking.options.is_final;
-    let digest = if is_final { fingerprint(&(&identity, "final")) } else { fingerprint(&identity) };
     if let Some(reference) = identity.reference()
-        && let Some(repeat) = repeat(snapshot, reference, &identity, digest)?
+        && let Some(repeat) = repeat(snapshot, reference, &identity)?
     {
         return Ok(repeat);
     }
@@ -54,7 +52,7 @@ pub fn apply_order(snapshot: &Snapshot, mut booking: Booking, change: &mut Chang
         return Err(refused(RefusalReason::Changed, message));
     }
     let news = book.news(&before).join(" ");
-    record_reference(&mut book, &before, index, (&identity, digest), change);
+    record_reference(&mut book, &before, index, &identity, change);
     book.save(&before, change)?;
     let has_news = !news.is_empty();
     let done = if news.is_empty() {

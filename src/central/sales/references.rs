@@ -49,16 +49,13 @@ fn is_same_sale(snapshot: &Snapshot, reference: &str, action: &OrderAction, orde
 }
 
 /// The reply to a request whose reference was used before.
-pub(super) fn repeat(
-    snapshot: &Snapshot,
-    reference: &str,
-    action: &OrderAction,
-    request: Digest,
-) -> Result<Option<Box<OrderReply>>> {
+pub(super) fn repeat(snapshot: &Snapshot, reference: &str, action: &OrderAction) -> Result<Option<Box<OrderReply>>> {
     let Some((number, used)) = find_reference(snapshot, reference)? else { return Ok(None) };
     let Some(order) = numbered_order(snapshot, number)? else { return Ok(None) };
     let id = order.id();
-    if used != request && !is_same_sale(snapshot, reference, action, &order)? {
+    // A stored digest can include the option `final`.
+    let is_same = [fingerprint(action), fingerprint(&(action, "final"))].contains(&used);
+    if !is_same && !is_same_sale(snapshot, reference, action, &order)? {
         let first = order.history.iter().find(|event| event.reference.as_deref() == Some(reference));
         let message = format!(
             "the reference {reference} was used for another request, in order {id} of {}/{}: {}. Nothing was \
@@ -95,11 +92,11 @@ pub(super) fn record_reference(
     book: &mut Book,
     before: &Book,
     index: usize,
-    (action, request): (&OrderAction, Digest),
+    action: &OrderAction,
     change: &mut Change,
 ) {
     let Some(reference) = action.reference() else { return };
     let order = book.record_reference(before, index, reference, &change.context()).number;
     let lines = if let OrderAction::Add(sale) = action { Some(fingerprint(&sale.lines)) } else { None };
-    change.batch.put(&Reference::key(reference), &Reference { order, request, lines });
+    change.batch.put(&Reference::key(reference), &Reference { order, request: fingerprint(action), lines });
 }

@@ -55,6 +55,13 @@ impl Update<'_, '_> {
             };
             if expiry.is_none_or(|expiry| start < expiry.at) {
                 let line = self.next_term(item, &gap, paid, (start, expiry));
+                if !has_sold && !paid.is_all && paid.start.is_some_and(|wanted| wanted < Day::of(start).start()) {
+                    self.warn(format!(
+                        "{} is already ordered until {}, so the renewal starts after that.",
+                        line.tag,
+                        start.last_day()
+                    ));
+                }
                 self.add_term(item, line, keeps_ending && gap.end.is_none());
                 has_sold = true;
             }
