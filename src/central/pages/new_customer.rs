@@ -3,10 +3,11 @@
 use super::account_forms::{detail_fields, entered_details};
 use super::advanced::Advanced;
 use super::customer::{named, page_of};
+use super::values::text;
 use super::{Answer, App, Viewer, connect, entered, subscription_state, unexpected};
 use crate::api::{Reply, Request};
 use crate::servers::{NewInvitation, Site};
-use crate::store::CustomerDetails;
+use crate::store::{CustomerDetails, VirtualAccount};
 use axum::Extension;
 use axum::extract::State;
 use axum::http::Uri;
@@ -21,22 +22,26 @@ use web::table::Verb;
 
 fn customer_page(viewer: &Viewer, uri: &Uri, entered: Entered) -> Answer {
     let [smart, va] = ["smart", "va"].map(|name| query(uri, name));
-    let (title, back, va) = match (smart.as_str(), va.as_str()) {
-        ("", _) => ("New customer", "/customers".into(), "Default"),
-        (_, "") => ("New virtual account", page_of(&smart), ""),
-        (_, va) => ("New invitation", page_of(&smart), va),
+    let (title, back) = match (smart.as_str(), va.as_str()) {
+        ("", _) => ("New customer", "/customers".into()),
+        (_, "") => ("New virtual account", page_of(&smart)),
+        _ => ("New invitation", page_of(&smart)),
     };
+    let site = field("va", "Virtual account")
+        .about("virtual account")
+        .value(&va)
+        .hint("A site or a department. It has at most one server.");
     let fields = [
         field("smart", "Smart account")
             .about("smart account")
             .value(&smart)
             .required()
             .hint("The name of the customer."),
-        field("va", "Virtual account")
-            .about("virtual account")
-            .value(va)
-            .required()
-            .hint("A site or a department. It has at most one server."),
+        if smart.is_empty() {
+            site.hint("If empty: the customer's only one, or Default for a new customer.")
+        } else {
+            site.required()
+        },
     ];
     let details = detail_fields(CustomerDetails::default()).into_iter().filter(|_| smart.is_empty());
     let form = Fields::new("", "", "Create", fields.into_iter().chain(details)).says(
@@ -56,11 +61,14 @@ pub async fn customer(
     uri: Uri,
     form: Form,
 ) -> Answer {
-    let [smart, va] = ["smart", "va"].map(|name| form.text(name));
+    let smart = form.text("smart");
+    let va = text(&form, "va");
     // If this fails for another reason than a new name, so does the next request.
     let found = named(&app, &viewer, &smart).await.unwrap_or_default();
-    let known = found.accounts.iter().any(|row| row.virtual_account.as_ref() == Some(&va));
-    let virtual_accounts = vec![va.clone()];
+    let mut sites = found.accounts.iter().filter_map(|row| row.virtual_account.as_ref());
+    // Without a name, the invitation takes the customer's only virtual account, or asks which one.
+    let known = sites.any(|site| va.as_ref().is_none_or(|va| va == site));
+    let virtual_accounts = vec![va.as_deref().unwrap_or(VirtualAccount::DEFAULT).to_owned()];
     let has_details = ["external-id", "contact"].iter().any(|name| !form.text(name).is_empty());
     let create = if has_details {
         Some(Request::AddCustomer { name: smart.clone(), virtual_accounts, details: entered_details(&form) })
@@ -72,12 +80,13 @@ pub async fn customer(
     {
         return customer_page(&viewer, &uri, entered(form, problem));
     }
-    let new = NewInvitation { site: Site::named(smart.clone(), Some(va.clone())), days: None };
+    let new = NewInvitation { site: Site::named(smart.clone(), va), days: None };
     let invited = match app.shared.request(viewer.caller(), Request::Invite(new)).await {
         Ok(Reply::Invitation(Some(invited))) => invited,
         Ok(_) => return Err(unexpected()),
         Err(problem) => return customer_page(&viewer, &uri, entered(form, problem)),
     };
+    let va = invited.virtual_account.clone();
     let shell = viewer.shell("/customers", &smart).verbs([
         Verb::link("New subscription", href(subscription_state::PATH, [("smart", &*smart), ("va", &va)])),
         Verb::link("Show customer", page_of(&smart)),

@@ -25,6 +25,7 @@ mod once;
 mod operate;
 mod operators;
 mod orders;
+mod page_faults;
 mod pages;
 mod parts;
 mod programs;
