@@ -17,6 +17,8 @@ const STEPS: &[(&[&str], Step)] = &[
     (&["account request"], Page("Account Requests", "/accounts/requests")),
     (&["account", "central customer"], Page("Accounts", "/accounts")),
     (&["central hosting set"], Page("Hosting", "/hosting")),
+    (&["central settings set backup-"], Page("Automatic backups in Settings", "/settings#backup-folder")),
+    (&["central webhook"], Page("Webhooks", "/webhooks")),
     (&["admin-identity"], Page("Admin identities", "/security/identities")),
     (&["alert"], Page("Alerts", "/alerts")),
     (&["api-client"], Page("API Toolkit", "/api-toolkit")),

@@ -21,3 +21,28 @@ async fn an_invitation_without_a_site_is_for_the_only_one() {
     };
     assert_eq!(invited.len(), 2);
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_overview_warns_of_a_failing_webhook() {
+    let central = Central::start().await;
+    let mut ann = signed_in(&central, &["ann"]).await;
+    // Central does not trust its own certificate, so it is a receiver that fails.
+    ann.post("/webhooks", &[("name", "shop"), ("url", &central.url())]).await.says("Signing secret");
+    assert!(!ann.get("/").await.text.contains("Webhook shop"));
+    ann.post("/webhooks/test?name=shop", &[]).await.says("was not delivered");
+    let overview = ann.get("/").await;
+    overview.says("Webhook shop fails");
+    assert!(overview.text.contains(r#"open <a href="/webhooks">"#), "{}", overview.text);
+    ann.post("/webhooks/delete?name=shop", &[]).await.says("is deleted");
+    assert!(!ann.get("/").await.text.contains("Webhook shop"));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_backup_warning_links_to_its_form() {
+    let central = Central::start().await;
+    let mut ann = signed_in(&central, &["ann"]).await;
+    let overview = ann.get("/").await.text;
+    assert!(overview.contains(r#"href="/settings#backup-folder""#), "{overview}");
+    assert!(!overview.contains("settings set backup-"), "{overview}");
+    assert!(ann.get("/settings").await.text.contains(r#"id="backup-folder""#));
+}
