@@ -6,7 +6,7 @@ pub use crate::caller::{Caller, Role};
 pub use crate::customers::{
     AccountRow, Balance, Customer, CustomerRow, Destination, Ending, Happening, OverUsed, RENEWAL_DAYS, Renewals,
 };
-pub use crate::events::{AddWebhook, AuditRow, EVENT_KINDS, NewWebhook, WebhookRow};
+pub use crate::events::{AddWebhook, AuditRow, NewWebhook, WebhookRow};
 pub use crate::hosting::{ClusterAccess, EndedTenant, Hosted, Hosting, StopHosting, Undelivered};
 pub use crate::issuing::IssuingRow;
 pub use crate::sales::{CatalogRow, Converted, Exception, OldLicense, Reach, SetCatalog, SetOldLicense};

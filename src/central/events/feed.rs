@@ -3,50 +3,40 @@
 use crate::refusal::Result;
 use crate::store::{CentralEvent, Change, Snapshot};
 
-/// The kinds that a webhook can choose.
-pub const EVENT_KINDS: &[&str] = &[
-    "customer-created",
-    "customer-renamed",
-    "customer-changed",
-    "customer-deleted",
-    "virtual-account-created",
-    "virtual-account-renamed",
-    "virtual-account-moved",
-    "virtual-account-deleted",
-    "order-added",
-    "order-renewed",
-    "order-changed",
-    "order-cancelled",
-    "order-reactivated",
-    "order-suspended",
-    "order-resumed",
-    "subscription-changed",
-    "term-ended",
-    "license-changed",
-    "catalog-changed",
-    "old-license-converted",
-    "imported",
-    "registration-waits",
-    "reconnection-waits",
-    "account-registered",
-    "account-reconnected",
-    "account-closed",
-    "account-released",
-    "freed-early",
-    "old-usage-repeated",
-    "server-silent",
-    "server-readopted",
-    "server-revoked",
-    "twin-refused",
-    "fork-refused",
-    "tls-issuer-lost",
-    "hosting-failed",
-    "issuing-ca-changed",
-    "backup-saved",
-    "backup-failed",
-    "restored",
-    "upgraded",
+/// The kinds that a webhook can choose, in groups: the kinds with spaces between them, and what they are about.
+pub const EVENT_GROUPS: [(&str, &str); 6] = [
+    (
+        "customer-created customer-renamed customer-changed customer-deleted virtual-account-created \
+         virtual-account-renamed virtual-account-moved virtual-account-deleted",
+        "Customers: a customer or virtual account is created, changed, moved or deleted",
+    ),
+    (
+        "order-added order-renewed order-changed order-cancelled order-reactivated order-suspended order-resumed",
+        "Orders: each sale, renewal, change, cancellation or suspension, as its own kind of event",
+    ),
+    (
+        "subscription-changed term-ended",
+        "Subscriptions: one kind of event for all those changes, and one for a term that expires",
+    ),
+    (
+        "license-changed catalog-changed old-license-converted imported",
+        "Licenses: changes to the catalog, totals and exceptions; conversions and imports",
+    ),
+    (
+        "registration-waits reconnection-waits account-registered account-reconnected account-closed \
+         account-released freed-early old-usage-repeated server-silent server-readopted server-revoked twin-refused \
+         fork-refused tls-issuer-lost",
+        "Servers: a customer's server connects, waits for approval, is inactive or is refused",
+    ),
+    (
+        "hosting-failed issuing-ca-changed backup-saved backup-failed restored upgraded",
+        "Central: backups, restores, upgrades, a new issuing CA, and hosting failures",
+    ),
 ];
+
+pub fn event_kinds() -> Vec<&'static str> {
+    EVENT_GROUPS.into_iter().flat_map(|(kinds, _)| kinds.split(' ')).collect()
+}
 
 /// The numbers that a restored central leaves out. With whole rounds of the ring, the next event has the next place.
 pub const SKIPPED_EVENTS: u64 = 100 * CentralEvent::RING;

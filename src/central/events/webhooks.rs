@@ -1,6 +1,6 @@
 //! The addresses that get central's events. Each has its own place in the list of events, so there is no second queue.
 
-use super::{EVENT_KINDS, SKIPPED_EVENTS, events_after};
+use super::{SKIPPED_EVENTS, event_kinds, events_after};
 use crate::refusal::{Refusal, Result, check_name, invalid, refused};
 use crate::service::Service;
 use crate::settings::load_sealer;
@@ -29,7 +29,7 @@ pub struct AddWebhook {
     pub name: String,
     pub url: String,
     /// Empty: all, also those of later versions.
-    #[schemars(extend("items" = {"type": "string", "enum": EVENT_KINDS}))]
+    #[schemars(extend("items" = {"type": "string", "enum": event_kinds()}))]
     #[serde(default)]
     pub kinds: Vec<String>,
 }
@@ -140,8 +140,8 @@ pub fn add_webhook(snapshot: &Snapshot, asked: AddWebhook, change: &mut Change) 
     let (AddWebhook { name, url, mut kinds }, known) = (asked, snapshot.names(&[TABLE])?);
     check_name("name", &name)?;
     let url = check_url(&url)?;
-    if let Some(kind) = kinds.iter().find(|kind| !EVENT_KINDS.contains(&kind.as_str())) {
-        return Err(invalid("kinds", format!("there is no event {kind:?}; choose from {}", EVENT_KINDS.join(", "))));
+    if let Some(kind) = kinds.iter().find(|kind| !event_kinds().contains(&kind.as_str())) {
+        return Err(invalid("kinds", format!("there is no event {kind:?}; choose from {}", event_kinds().join(", "))));
     }
     if known.iter().any(|known| input::name::same(known, &name)) {
         let message = format!("there already is a webhook {name}; choose another name");

@@ -2,7 +2,7 @@
 
 use super::{Answer, App, Viewer, entered, unexpected};
 use crate::api::{Reply, Request};
-use crate::events::{AddWebhook, EVENT_KINDS, NewWebhook, WebhookRow, list_webhooks};
+use crate::events::{AddWebhook, EVENT_GROUPS, NewWebhook, WebhookRow, list_webhooks};
 use axum::extract::State;
 use axum::http::Uri;
 use axum::{Extension, Router};
@@ -56,9 +56,7 @@ async fn list(app: &App, viewer: &Viewer, shell: Shell) -> Answer {
     let fields = [
         field("name", "Name").required(),
         field("url", "Address").kind("url").required().hint("Must start with https://."),
-        field("kinds", "Events")
-            .checkboxes(EVENT_KINDS.iter().map(|kind| (kind, kind)))
-            .hint("Select none to receive all events."),
+        field("kinds", "Events").checkboxes(EVENT_GROUPS).hint("Select none to receive all events."),
     ];
     let form = Fields::new("Add a webhook", HREF, "Add", fields);
     let columns = [column("Webhook"), sentences("Status"), sentences("Events"), column("Last Delivery")];
@@ -85,7 +83,8 @@ async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>)
 }
 
 async fn add(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, form: Form) -> Answer {
-    let asked = AddWebhook { name: form.text("name"), url: form.text("url"), kinds: form.all("kinds") };
+    let kinds = form.all("kinds").join(" ").split_whitespace().map(str::to_owned).collect();
+    let asked = AddWebhook { name: form.text("name"), url: form.text("url"), kinds };
     act(&app, &viewer, Request::AddWebhook(asked), form).await
 }
 

@@ -46,3 +46,20 @@ async fn the_backup_warning_links_to_its_form() {
     assert!(!overview.contains("settings set backup-"), "{overview}");
     assert!(ann.get("/settings").await.text.contains(r#"id="backup-folder""#));
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_webhook_gets_every_kind_of_its_groups() {
+    let central = Central::start().await;
+    let mut ann = signed_in(&central, &["ann"]).await;
+    let page = ann.get("/webhooks").await.text;
+    let groups: Vec<_> =
+        page.split(r#"name="kinds" value=""#).skip(1).map(|rest| rest.split('"').next().unwrap()).collect();
+    assert_eq!(groups.len(), 6);
+    let url = central.url();
+    let form = [("name", "shop"), ("url", url.as_str()), ("kinds", groups[1]), ("kinds", groups[2])];
+    ann.post("/webhooks", &form).await.says("Signing secret");
+    let Reply::Webhooks(hooks) = central.ask(Request::Webhooks).await else { panic!("expected webhooks") };
+    let expected = "order-added order-cancelled order-changed order-reactivated order-renewed order-resumed \
+                    order-suspended subscription-changed term-ended";
+    assert_eq!(hooks[0].kinds.join(" "), expected);
+}
