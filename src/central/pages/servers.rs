@@ -172,9 +172,9 @@ pub async fn confirm(State(app): State<Arc<App>>, Extension(viewer): Extension<V
     let (server, account) = (query(&uri, "server"), query(&uri, "account"));
     let (mut question, mut contested) = (action.question(&server, &account), false);
     if matches!(action, Action::Readopt) {
-        let stakes = rows_of(&app, &viewer, &server).await?.into_iter().find_map(|row| row.contested);
-        contested = stakes.is_some();
-        question = [question, stakes.unwrap_or_default()].join(" ");
+        let rows = rows_of(&app, &viewer, &server).await?;
+        contested = rows.iter().any(|row| row.contested.is_some());
+        question = [question, ServerRow::readoption_note(&rows)].join(" ");
     }
     if matches!(action, Action::Revoke) {
         let warning = ServerRow::revocation_warning(&rows_of(&app, &viewer, &server).await?);

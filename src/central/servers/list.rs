@@ -76,19 +76,32 @@ impl ServerRow {
         }
     }
 
-    /// A sentence that says who is affected if the server with these rows is revoked. `None` if it has no accounts.
-    #[must_use]
-    pub fn revocation_warning(rows: &[Self]) -> Option<String> {
+    /// The customers that have these rows, in words. `None` if the rows have no accounts.
+    fn customers(rows: &[Self]) -> Option<String> {
         /// A hosting cluster can have hundreds of customers.
         const NAMED: usize = 10;
         let customers: BTreeSet<_> = rows.iter().filter_map(|row| row.smart_account.as_deref()).collect();
         let names = Vec::from_iter(customers.iter().copied().take(NAMED)).join(", ");
-        let affected = match customers.len() {
-            0 => return None,
-            1 => names,
-            count @ 2..=NAMED => format!("{count} customers: {names}"),
-            count => format!("{count} customers, including {names}"),
-        };
+        match customers.len() {
+            0 => None,
+            1 => Some(names),
+            count @ 2..=NAMED => Some(format!("{count} customers: {names}")),
+            count => Some(format!("{count} customers, including {names}")),
+        }
+    }
+
+    /// Says whose server has these rows, and what a re-adoption means if the server is contested.
+    #[must_use]
+    pub fn readoption_note(rows: &[Self]) -> String {
+        let owner = Self::customers(rows).map(|customers| format!("The server belongs to {customers}."));
+        let stakes = rows.iter().find_map(|row| row.contested.clone());
+        Vec::from_iter(owner.into_iter().chain(stakes)).join(" ")
+    }
+
+    /// A sentence that says who is affected if the server with these rows is revoked. `None` if it has no accounts.
+    #[must_use]
+    pub fn revocation_warning(rows: &[Self]) -> Option<String> {
+        let affected = Self::customers(rows)?;
         Some(match rows.len() {
             1 => format!("This ends the synchronization of its account, which belongs to {affected}."),
             count => format!("This ends the synchronization of all its {count} accounts, which belong to {affected}."),

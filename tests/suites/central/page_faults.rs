@@ -63,3 +63,11 @@ async fn a_webhook_gets_every_kind_of_its_groups() {
                     order-suspended subscription-changed term-ended";
     assert_eq!(hooks[0].kinds.join(" "), expected);
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_readoption_names_the_customer() {
+    let scene = Scene::new().await;
+    let mut ann = signed_in(&scene.central, &["ann"]).await;
+    let question = ann.get(&format!("/servers/confirm?action=Re-adopt&server={SERVER}")).await;
+    question.says("The server belongs to Example.");
+}

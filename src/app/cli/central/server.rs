@@ -88,12 +88,12 @@ pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError>
             Ok(())
         }
         Verb::Readopt { server, copy, yes } => {
-            let Reply::Servers(rows) = ask(dir, Request::ListServers { closed: true }).await? else {
+            let Reply::Servers(mut rows) = ask(dir, Request::ListServers { closed: true }).await? else {
                 return Err(CliError::failed("central did not list its servers"));
             };
-            let stakes = rows.into_iter().find(|row| row.server == server).and_then(|row| row.contested);
+            rows.retain(|row| row.server == server);
             let which = copy.as_ref().map_or_else(String::new, |copy| format!(", copy {copy}"));
-            yes.confirm(&[stakes.unwrap_or_default(), format!("Re-adopt server {server}{which}?")].join("\n"))?;
+            yes.confirm(&[ServerRow::readoption_note(&rows), format!("Re-adopt server {server}{which}?")].join("\n"))?;
             done(format, ask(dir, Request::Readopt { server, copy }).await?)
         }
         Verb::Resume { yes } => {
