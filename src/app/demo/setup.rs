@@ -87,7 +87,8 @@ fn write_node_files(plan: &Plan) -> Result<()> {
 
 async fn central(scene: &mut Scene) -> Result<()> {
     let dir = path(scene.plan.central_dir());
-    let old = "central legacy-license set --serial OLD-4711 --license LIFECYCLE --name Lifecycle --quantity 50 --dir";
+    let old = "central legacy-license set --serial OLD-4711 --license LIFECYCLE --name Lifecycle --quantity 50 \
+               --perpetual --dir";
     scene.program.run(&old.split(' ').chain([dir.as_str()]).collect::<Vec<_>>()).await?;
     scene.start(CENTRAL)?;
     done("the vendor's central: root, issuing CA, a smart account with 13 licenses");

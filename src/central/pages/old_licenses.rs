@@ -1,5 +1,6 @@
 //! The list of old licenses.
 
+use super::values::{text, value};
 use super::{Answer, App, Viewer, entered};
 use crate::api::Request;
 use crate::caller::Caller;
@@ -10,6 +11,7 @@ use axum::extract::State;
 use axum::http::Uri;
 use documents::Digest;
 use net::Problem;
+use orders::Day;
 use std::sync::Arc;
 use web::cells;
 use web::fields::{Entered, Fields, field};
@@ -48,6 +50,8 @@ async fn catalog(app: &App, viewer: &Viewer, uri: &Uri, entered: Entered) -> Ans
             .number(0, license::MAX_COUNT, "")
             .required()
             .hint("0 removes this license from the entry."),
+        field("last", "Last day").about("last day").kind("date"),
+        field("perpetual", "Or perpetual: the licenses never expire").kind("checkbox"),
         field("smart", "Smart account")
             .about("smart account")
             .hint("Only this customer can convert it. Use this if serial numbers are easy to guess."),
@@ -81,6 +85,8 @@ fn request(form: &Form) -> Result<Request, Problem> {
         quantity: quantity
             .parse()
             .map_err(|_| Problem::invalid("the quantity must be a whole number").at("quantity"))?,
+        term_end: value::<Day>(form, "last")?.map(Day::end),
+        perpetual: text(form, "perpetual").is_some(),
         ..SetOldLicense::default()
     }))
 }

@@ -6,7 +6,7 @@ use crate::store::{CentralEvent, Change, Snapshot, key};
 use documents::{BillingKind, Digest, LicenseTerms, OldQuestion, RefusalReason, TermTerms};
 use license::{ConversionStatus, Millis, Verdict};
 use orders::moment;
-use orders::{Catalog, PolicyChange, check_purchase};
+use orders::{Catalog, PolicyChange, check_perpetual, check_purchase};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -46,6 +46,9 @@ pub struct SetOldLicense {
     /// The first moment after the term.
     #[serde(default, deserialize_with = "moment::term_end")]
     pub term_end: Option<Millis>,
+    /// The new license never expires. Without an end, this is required.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub perpetual: bool,
     #[serde(default)]
     #[schemars(with = "Option<bool>")]
     pub export_controlled: bool,
@@ -95,10 +98,23 @@ impl OldLicense {
 }
 
 pub fn set_old_license(snapshot: &Snapshot, asked: SetOldLicense, change: &mut Change) -> Result<String> {
-    let SetOldLicense { sha256, description, smart_account, tag, name, quantity, term_end, export_controlled, policy } =
-        asked;
+    let SetOldLicense {
+        sha256,
+        description,
+        smart_account,
+        tag,
+        name,
+        quantity,
+        term_end,
+        export_controlled,
+        policy,
+        ..
+    } = asked;
     check_text("description", &description)?;
     check_purchase((&tag, &name), quantity, change.now, term_end)?;
+    if quantity > 0 {
+        check_perpetual(&tag, term_end, asked.perpetual)?;
+    }
     let key = OldLicense::key(sha256);
     let mut old = OldLicense { sha256, description, changed: change.now, ..snapshot.get(&key)?.unwrap_or_default() };
     if old.converted.is_some() {

@@ -35,7 +35,7 @@ POST /subscriptions/S/cancel {"at_term_end": true}
 POST /subscriptions/S/reactivate
 POST /invitations {"customer": "New"}
 POST /registrations {"smart_account": "New", "virtual_account": "A", "days": 1}
-POST /old-licenses {"sha256": "HASH", "description": "old", "tag": "A", "name": "A", "quantity": 5}
+POST /old-licenses {"sha256": "HASH", "description": "old", "tag": "A", "name": "A", "quantity": 5, "perpetual": true}
 POST /webhooks {"name": "shop", "url": "OWN_URL", "kinds": ["restored"]}
 ! POST /webhooks/shop/test
 DELETE /webhooks/shop

@@ -178,6 +178,7 @@ async fn an_old_license_is_converted_once_for_one_customer() {
             tag: tag.into(),
             name: tag.into(),
             quantity: 5,
+            perpetual: true,
             ..Default::default()
         })
     };

@@ -1,7 +1,9 @@
 //! Central's web UI asks where it lacks a fact, and says what needs attention.
 
 use super::pages::signed_in;
+use super::rest::Rest;
 use super::*;
+use serde_json::json;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_invitation_without_a_site_is_for_the_only_one() {
@@ -70,4 +72,33 @@ async fn a_readoption_names_the_customer() {
     let mut ann = signed_in(&scene.central, &["ann"]).await;
     let question = ann.get(&format!("/servers/confirm?action=Re-adopt&server={SERVER}")).await;
     question.says("The server belongs to Example.");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_legacy_license_is_perpetual_only_if_somebody_says_so() {
+    let central = Central::start().await;
+    let mut ann = signed_in(&central, &["ann"]).await;
+    let set = |rest: &str| {
+        let line = format!("legacy-license set --serial PAK-1 --license BASE --name Base {rest}");
+        central_cli(&central.home(), &Vec::from_iter(line.split(' ')))
+    };
+    assert!(set("--quantity 5").2.contains("BASE has no end"));
+    let sent = json!({"sha256": "ab".repeat(32), "description": "Old", "tag": "BASE", "name": "Base", "quantity": 5});
+    let rest = Rest::new(&central, &[]);
+    assert!(rest.refused("POST", "/old-licenses", Some(sent)).await.1.contains("BASE has no end"));
+    let form = |end| [("old", "PAK-2"), ("tag", "BASE"), ("name", "Base"), ("quantity", "7"), end];
+    ann.post("/old-licenses", &form(("last", ""))).await.says("BASE has no end");
+    assert!(legacy_licenses(&central).await.is_empty());
+
+    assert_eq!(set("--quantity 5 --perpetual").0, 0);
+    assert_eq!(legacy_licenses(&central).await, ["Base (5 perpetual)"]);
+    assert_eq!(set("--quantity 0").0, 0, "a removal needs no end");
+    assert_eq!(ann.post("/old-licenses", &form(("last", "2998-12-31"))).await.status, 303);
+    assert_eq!(legacy_licenses(&central).await, ["Base (7 until 2998-12-31)"]);
+}
+
+/// What each legacy license becomes.
+async fn legacy_licenses(central: &Central) -> Vec<String> {
+    let Reply::OldLicenses(all) = central.ask(Request::OldLicenses).await else { panic!("expected legacy licenses") };
+    all.iter().map(central::admin::OldLicense::in_words).collect()
 }

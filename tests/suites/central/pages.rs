@@ -308,7 +308,7 @@ async fn only_an_operator_sets_meters_and_old_licenses() {
     ];
     assert_eq!(ann.post("/policy?smart=Example&va=Default&tag=BASE", &policy).await.status, 303);
     assert!(ann.get("/orders/changes").await.text.contains("borrow: 7 days; counted by: user; meter: GB"));
-    let old = [("old", "PAK-1"), ("tag", "BASE"), ("name", "Base"), ("quantity", "5")];
+    let old = [("old", "PAK-1"), ("tag", "BASE"), ("name", "Base"), ("quantity", "5"), ("perpetual", "yes")];
     assert_eq!(ann.post("/old-licenses", &old).await.status, 303);
     assert!(ann.get("/old-licenses").await.text.contains("Base (5 perpetual)"));
     let mut customer = signed_in(&central, &["bob", "--smart-account", "Example"]).await;

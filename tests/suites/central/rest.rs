@@ -214,7 +214,9 @@ async fn a_token_of_a_smart_account_sees_only_that_one_and_changes_nothing() {
 async fn a_program_fills_the_catalog_of_old_licenses_and_reads_the_usage() {
     let central = Central::start().await;
     let rest = Rest::new(&central, &[]);
-    let old = json!({"sha256": "ab".repeat(32), "description": "old.lic", "tag": "A", "name": "A", "quantity": 5});
+    let old = json!({
+        "sha256": "ab".repeat(32), "description": "old.lic", "tag": "A", "name": "A", "quantity": 5, "perpetual": true,
+    });
     rest.ok("POST", "/old-licenses", Some(old)).await;
     assert_eq!(rest.ok("GET", "/old-licenses", None).await["old-licenses"][0]["becomes"][0]["tag"], "A");
     assert_eq!(rest.ok("GET", "/usage", None).await, json!({"metered": []}));

@@ -210,7 +210,8 @@ fn the_guide_leads_from_new_hosts_to_a_product_with_a_license() {
     std::fs::copy(site.home(CENTRAL).join("vendor-root.pem"), site.home(PRIMARY).join("vendor-root.pem")).unwrap();
     for (host, old) in [(PRIMARY, "--serial OLD-4711"), (CENTRAL, "--file old.lic")] {
         std::fs::write(site.home(host).join("old.lic"), "FEATURE base").unwrap();
-        site.run(CENTRAL, &format!("licraft central legacy-license set {old} --license BASE --name Base --quantity 5"));
+        let becomes = "--license BASE --name Base --quantity 5 --perpetual";
+        site.run(CENTRAL, &format!("licraft central legacy-license set {old} {becomes}"));
     }
     let token = site.json(PRIMARY, "licraft token list --reveal")[0]["token"].as_str().unwrap().to_owned();
     for line in blocks(OFFLINE_PAGE).concat().lines() {

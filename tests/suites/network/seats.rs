@@ -77,6 +77,7 @@ fn reports_files_and_conversions_survive_a_failover_and_a_new_address() {
         "New",
         "--quantity",
         "7",
+        "--perpetual",
     ]);
 
     cluster.kill(PRIMARY);

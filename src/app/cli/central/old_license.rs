@@ -22,7 +22,7 @@ pub struct Args {
 enum Verb {
     /// Define what a legacy license converts to. To convert it to several licenses, run this once for each.
     #[command(after_help = "Examples:
-  licraft central legacy-license set --serial PAK-4711 --license LIC_BASE --name Base --quantity 25")]
+  licraft central legacy-license set --serial PAK-4711 --license LIC_BASE --name Base --quantity 25 --perpetual")]
     Set(Box<SetArgs>),
     /// List the legacy licenses, and who has converted them.
     #[command(after_help = "Examples:\n  licraft central legacy-license list -o json")]
@@ -53,9 +53,12 @@ struct SetArgs {
     /// Quantity that the conversion adds to the customer's licenses. 0 removes the license from the catalog.
     #[arg(long, value_name = "N")]
     quantity: u64,
-    /// Last day of the term (YYYY-MM-DD, UTC). Default: no end.
+    /// Last day of the term (YYYY-MM-DD, UTC).
     #[arg(long, value_name = "DATE", value_parser = super::booking::last_day)]
     term_end: Option<Day>,
+    /// The new license never expires. Required without --term-end.
+    #[arg(long, conflicts_with = "term_end")]
+    perpetual: bool,
     /// The new license is export-controlled.
     #[arg(long)]
     export_controlled: bool,
@@ -86,6 +89,7 @@ pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError>
         name,
         quantity,
         term_end,
+        perpetual,
         export_controlled,
         policy,
     } = *args;
@@ -102,6 +106,7 @@ pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError>
         name,
         quantity,
         term_end: term_end.map(Day::end),
+        perpetual,
         export_controlled,
         policy: policy.into(),
     };
