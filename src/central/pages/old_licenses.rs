@@ -4,7 +4,7 @@ use super::values::{text, value};
 use super::{Answer, App, Viewer, entered};
 use crate::api::Request;
 use crate::caller::Caller;
-use crate::sales::{OldLicense, SetOldLicense};
+use crate::sales::{OldLicense, SetOldLicense, load_catalog};
 use crate::store::{Index, Snapshot};
 use axum::Extension;
 use axum::extract::State;
@@ -14,7 +14,7 @@ use net::Problem;
 use orders::Day;
 use std::sync::Arc;
 use web::cells;
-use web::fields::{Entered, Fields, field};
+use web::fields::{Entered, Fields, field, hidden};
 use web::form::Form;
 use web::list::Asked;
 use web::table::column;
@@ -55,6 +55,8 @@ async fn catalog(app: &App, viewer: &Viewer, uri: &Uri, entered: Entered) -> Ans
         field("smart", "Smart account")
             .about("smart account")
             .hint("Only this customer can convert it. Use this if serial numbers are easy to guess."),
+        // `save` asks about a tag only once.
+        hidden("asked-tag", entered.form.text("tag")),
     ];
     let shell = viewer
         .shell(HREF, "Legacy Licenses")
@@ -92,7 +94,15 @@ fn request(form: &Form) -> Result<Request, Problem> {
 }
 
 pub async fn save(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri, form: Form) -> Answer {
-    let saved = async { app.shared.request(viewer.caller(), request(&form)?).await };
+    let saved = async {
+        let tag = form.text("tag");
+        let needs_check = form.text("asked-tag") != tag && form.text("quantity") != "0";
+        if needs_check && app.shared.read(load_catalog).await?.get(&tag).is_none() {
+            let question = format!("{tag} is not in the catalog. Is it a new license? If so, click Save again");
+            return Err(Problem::invalid(question).at("tag"));
+        }
+        app.shared.request(viewer.caller(), request(&form)?).await
+    };
     let Err(problem) = saved.await else { return Ok(see_other(HREF)) };
     catalog(&app, &viewer, &uri, entered(form, problem)).await
 }

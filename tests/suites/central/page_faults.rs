@@ -102,3 +102,26 @@ async fn legacy_licenses(central: &Central) -> Vec<String> {
     let Reply::OldLicenses(all) = central.ask(Request::OldLicenses).await else { panic!("expected legacy licenses") };
     all.iter().map(central::admin::OldLicense::in_words).collect()
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_legacy_license_with_an_unknown_tag_needs_a_confirmation() {
+    let central = Central::start().await;
+    let mut ann = signed_in(&central, &["ann"]).await;
+    let form = |tag, asked| {
+        [
+            ("old", "PAK-1"),
+            ("tag", tag),
+            ("name", "Seat"),
+            ("quantity", "5"),
+            ("perpetual", "yes"),
+            ("asked-tag", asked),
+        ]
+    };
+    let question = ann.post("/old-licenses", &form("SAET", "")).await;
+    question.says("SAET is not in the catalog");
+    assert!(question.text.contains(r#"name="asked-tag" value="SAET""#), "{}", question.text);
+    ann.post("/old-licenses", &form("SEAT", "SAET")).await.says("SEAT is not in the catalog");
+    assert!(legacy_licenses(&central).await.is_empty());
+    assert_eq!(ann.post("/old-licenses", &form("SEAT", "SEAT")).await.status, 303);
+    assert_eq!(legacy_licenses(&central).await, ["Seat (5 perpetual)"]);
+}
