@@ -65,9 +65,9 @@ pub async fn customer(
     let va = text(&form, "va");
     // If this fails for another reason than a new name, so does the next request.
     let found = named(&app, &viewer, &smart).await.unwrap_or_default();
-    let mut sites = found.accounts.iter().filter_map(|row| row.virtual_account.as_ref());
     // Without a name, the invitation takes the customer's only virtual account, or asks which one.
-    let known = sites.any(|site| va.as_ref().is_none_or(|va| va == site));
+    let known =
+        found.accounts.iter().any(|row| row.virtual_account.is_some() && (va.is_none() || row.virtual_account == va));
     let virtual_accounts = vec![va.as_deref().unwrap_or(VirtualAccount::DEFAULT).to_owned()];
     let has_details = ["external-id", "contact"].iter().any(|name| !form.text(name).is_empty());
     let create = if has_details {

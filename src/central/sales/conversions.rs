@@ -98,18 +98,7 @@ impl OldLicense {
 }
 
 pub fn set_old_license(snapshot: &Snapshot, asked: SetOldLicense, change: &mut Change) -> Result<String> {
-    let SetOldLicense {
-        sha256,
-        description,
-        smart_account,
-        tag,
-        name,
-        quantity,
-        term_end,
-        export_controlled,
-        policy,
-        ..
-    } = asked;
+    let SetOldLicense { sha256, description, smart_account, tag, name, quantity, term_end, policy, .. } = asked;
     check_text("description", &description)?;
     check_purchase((&tag, &name), quantity, change.now, term_end)?;
     if quantity > 0 {
@@ -144,7 +133,7 @@ pub fn set_old_license(snapshot: &Snapshot, asked: SetOldLicense, change: &mut C
     old.becomes.extend((quantity > 0).then_some(LicenseTerms {
         tag,
         name,
-        export_controlled,
+        export_controlled: asked.export_controlled,
         terms,
         covered_by: Vec::new(),
         policy,
