@@ -159,10 +159,11 @@ def set_up(site, host):
     site.start_node()
     customer = "--smart-account Example --virtual-account Headquarters"
     overage = "--overage" if site.has("central entitle", "--overage") else "--over-use"
-    floating = f"{overage} refuse --lease 3600 --borrow 7"
+    perpetual = "--perpetual" if site.has("central entitle", "--perpetual") else ""
+    floating = f"{overage} refuse --lease 3600 --borrow 7 {perpetual}"
     site.run("central init --name Example-Vendor --root-key root-key.pem")
     site.run("central account create Example --virtual-account Headquarters")
-    site.run(f"central entitle {customer} --license BASE --name Base --quantity 100")
+    site.run(f"central entitle {customer} --license BASE --name Base --quantity 100 {perpetual}")
     site.run(f"central entitle {customer} --license SEAT --name Seat --quantity 8 {floating}")
     site.run(f"central entitle {customer} --license SOLVER --name Solver --quantity 5 {floating}")
     site.run("init --password-file password.txt")
