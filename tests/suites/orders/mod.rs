@@ -111,21 +111,17 @@ fn assert_has_state(central: &Central, first: usize, state: &SubscriptionState, 
 }
 
 /// "A later paid day never makes products stop earlier", whatever the billing period.
-fn assert_extension_stops_no_earlier(central: &Central, set: &Value, paid_until: Day, now: Millis) {
+fn assert_extension_stops_no_earlier(central: &Central, first: usize, set: &Value, paid_until: Day, now: Millis) {
     for (days, period) in [(1, "monthly"), (14, "monthly"), (14, "yearly")] {
         let mut later = set.clone();
         later["set"][1]["paid_until"] = json!(Day::of(paid_until.start().plus(days * Millis::DAY)));
         later["set"][1]["billing_period"] = json!(period);
-        let extended = central.after(&Request::Book(later), now).unwrap().stops(now);
+        let extended = central.after(&Request::Book(later), now).unwrap();
         for (tag, stop) in central.stops(now) {
-            let is_earlier = stop
-                .zip(extended[&tag])
-                .is_some_and(|(before, after)| after < before.max(Day::of(now)) && before > Day::of(now));
-            assert!(
-                !is_earlier,
-                "{tag} stops on {:?} instead of {stop:?}, after {days} days, {period}",
-                extended[&tag]
-            );
+            let after = extended.stops(now)[&tag];
+            let is_earlier = stop > Some(Day::of(now)) && after.is_some() && after < stop;
+            let all_terms = || [central, &extended].map(|central| terms(central, first)).join("\n");
+            assert!(!is_earlier, "{tag}, {days} more days, {period}: {stop:?} became {after:?}{}", all_terms());
         }
     }
 }
@@ -199,16 +195,22 @@ fn checked(central: Central, request: &Request, now: Millis, seen: &mut BTreeMap
         {
             count("state");
             let first = next.find(&action).unwrap();
-            let known = central.book.orders().get(first).into_iter().flat_map(|order| &order.lines);
-            let known = known.flat_map(|item| central.book.series(item)).map(|(_, line)| line);
-            let has_begun = known.clone().all(|line| line.is_void() || line.start <= now)
-                || known.clone().all(|item| central.book.series(item).any(|(_, line)| line.granted(now) > 0));
-            let starts = known.filter(|line| !has_begun && !line.is_void()).map(|line| line.start);
+            // Without a first day, an item that has not begun keeps its own.
+            let items = central.book.orders().get(first).into_iter().flat_map(|order| &order.lines);
+            let starts = items.filter_map(|item| {
+                central.book.series(item).filter(|(_, line)| !line.is_void()).map(|(_, line)| line.start).min()
+            });
             let latest_start = state.first_day.map(Day::start).or(starts.max()).unwrap_or(now);
             assert_has_state(&next, first, state, now, latest_start);
-            if let Some(paid_until) = state.paid_until.filter(|_| state.status == SubscriptionStatus::Active) {
+            // A payment after a trial is no extension: it replaces the trial.
+            let lines = next.book.orders()[first].row(now).lines;
+            let was_trial = lines.iter().flat_map(|line| &line.rules).any(|rule| rule.contains("edition=trial"));
+            if let Some(paid_until) = state.paid_until
+                && state.status == SubscriptionStatus::Active
+                && !was_trial
+            {
                 count("extension");
-                assert_extension_stops_no_earlier(&next, json, paid_until, now);
+                assert_extension_stops_no_earlier(&next, first, json, paid_until, now);
             }
             let repeated = next.after(request, now).unwrap();
             assert_eq!(repeated.book.news(&next.book), [""; 0], "a repeated state changes nothing");

@@ -3,7 +3,7 @@
 
 use crate::book::{Book, LineId};
 use crate::day::Day;
-use crate::line::{Edit, End, OrderLine, TermKind};
+use crate::line::{Edit, End, Expiry, OrderLine, TermKind};
 use documents::LicenseTerms;
 use license::{Millis, Policy, Term, TermEnd, TermEnds};
 use std::borrow::Cow;
@@ -160,16 +160,24 @@ impl OrderLine {
 }
 
 impl Book {
-    /// The book in which a final reduction that waits for a renewal is part of the last term: the licenses that go end
-    /// a millisecond before the others. A server can then tell the two apart, and only the others have a grace period.
+    /// The book in which a final reduction at the end of a term is part of that term: the licenses that go end a
+    /// millisecond before the others. A server can then tell the two apart, and only the others have a grace period.
+    /// They need it while they wait for their renewal, and if the renewal has a shorter one.
     pub fn for_delivery(&self) -> Cow<'_, Self> {
+        let months = self.all_lines().map(|(_, line)| line).filter(|line| line.kind() == TermKind::Monthly);
+        let months: BTreeMap<_, _> =
+            months.filter(|line| !line.is_void()).map(|line| ((line.item(), line.start), line)).collect();
         let mut book = Cow::Borrowed(self);
-        for (id, line) in self.all_lines().filter(|(_, line)| line.cancelled_at().is_none()) {
-            let is_final = line.next_steps().any(|(at, _)| line.is_final(at));
-            let Some((end, (_, left))) = line.ordered_end().zip(line.next_steps().last()) else { continue };
-            if is_final && left < line.level(end) {
+        for (id, line) in self.all_lines() {
+            let End::Expires(Expiry { at: end, kind, .. }) = line.end() else { continue };
+            let left = match months.get(&(line.item(), end)) {
+                Some(month) if kind == TermKind::Regular && month.is_final(end) => Some(month.quantity),
+                _ if line.next_steps().any(|(at, _)| line.is_final(at)) => line.next_steps().last().map(|(_, n)| n),
+                _ => None,
+            };
+            if let Some(quantity) = left.filter(|left| *left < line.level(end)) {
                 let from = Millis(end.0 - 1);
-                book.to_mut().edit_silently(id, Edit::Resize { from, quantity: left }, from);
+                book.to_mut().edit_silently(id, Edit::Resize { from, quantity }, from);
             }
         }
         book
@@ -207,8 +215,10 @@ impl Book {
     }
 
     /// By tag: when products stop if nothing more is ordered. A perpetual license has no entry.
-    pub(crate) fn stops(&self, licenses: &[LicenseTerms], now: Millis) -> BTreeMap<String, Millis> {
-        let ends = self.term_ends(licenses, now);
+    pub(crate) fn stops(&self, now: Millis) -> BTreeMap<String, Millis> {
+        let book = self.for_delivery();
+        let licenses = book.licenses(now);
+        let ends = book.term_ends(&licenses, now);
         let stops = licenses.iter().filter_map(|license| {
             let ends = ends.get(&license.tag).map(Vec::as_slice).unwrap_or_default();
             let stops = license.terms.iter().map(|term| Term::from(term).stop(ends, license.policy.grace()));

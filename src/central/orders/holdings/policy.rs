@@ -73,9 +73,10 @@ impl Book {
         (says_so(&policy) && !says_so(usual)) || (is_short && policy.grace() == 0 && usual.grace() > 0)
     }
 
-    /// Whether a line is a trial, by its kind or by the rules that it was sold with.
+    /// Whether a line is a trial, by its kind or by the rules that it and the first term of its item were sold with.
     pub(crate) fn is_trial_term(&self, line: &OrderLine) -> bool {
-        line.is_trial() || self.is_trial(line, &self.base_policy(&line.tag))
+        let has_trial_rules = |line: &OrderLine| self.is_trial(line, &self.base_policy(&line.tag));
+        line.is_trial() || has_trial_rules(line) && self.series(line).take(1).all(|(_, first)| has_trial_rules(first))
     }
 
     /// The moments after `now` at which the policy of a license changes, in order.

@@ -156,7 +156,8 @@ impl OrderLine {
             what += &format!(", not {planned} from {}", at.day());
         }
         self.changes.retain(|(at, _)| *at < from);
-        self.with_grace.retain(|at| *at < from || Some(*at) == self.end.cancelled_at());
+        let is_pause = |at: &Millis| self.pauses.iter().any(|pause| pause.from == *at);
+        self.with_grace.retain(|at| *at < from || Some(*at) == self.end.cancelled_at() || is_pause(at));
         if from == self.start {
             self.quantity = quantity;
         } else if self.planned_level(from) != quantity {

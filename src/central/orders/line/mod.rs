@@ -87,6 +87,11 @@ impl OrderLine {
         line
     }
 
+    /// The same line, as if it had never been suspended.
+    pub(crate) fn without_pauses(self) -> Self {
+        Self { pauses: Vec::new(), ..self }
+    }
+
     /// A copy without what was planned for the time after it really ends.
     pub(crate) fn without_plans(&self) -> Self {
         Self { changes: self.steps().collect(), next_tag: None, ..self.clone() }

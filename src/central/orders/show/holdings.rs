@@ -74,7 +74,7 @@ impl Book {
     pub fn holdings(&self, tags: &[&String], now: Millis) -> Vec<Holding> {
         let mut licenses = self.licenses(now);
         licenses.retain(|license| tags.contains(&&license.tag));
-        let stops = self.stops(&licenses, now);
+        let stops = self.stops(now);
         licenses.iter_mut().for_each(|license| license.terms.retain(|term| !term.has_ended(now)));
         let holdings = licenses.into_iter().map(|license| Holding {
             products_stop: stops.get(&license.tag).copied().map(Day::of),

@@ -172,8 +172,14 @@ impl Update<'_, '_> {
         let old = self.book.line(gap.previous);
         // What a cancellation has cut off does not come back.
         let old = if gap.end.is_some() { old.without_plans() } else { old.clone() };
+        // Days that a state pays late must count, or they would end the grace period and give none of their own.
+        let old = if paid.is_all { old.without_pauses() } else { old };
         let mut line = old.continued(start, End::as_ordered(expiry));
         line.apply(Edit::Replace(Replacement::License(old.next_tag().unwrap_or(&old.tag))), now);
+        // The term before a gap may have expired before the suspension began.
+        if !line.is_suspended() && self.book.last_term(item).is_suspended() {
+            line.apply(Edit::Pause, now);
+        }
         line.billing = paid.billing.unwrap_or(old.billing);
 
         let length = |line: &OrderLine| line.ends().map_or(u64::MAX, |end| end.0.saturating_sub(line.start.0));

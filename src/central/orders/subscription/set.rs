@@ -47,7 +47,9 @@ impl Update<'_, '_> {
         let now = self.context.now;
         let is_new = self.book.items(self.first).is_empty();
         let present = self.book.state_of(self.first, now);
-        let first_day = state.first_day.or(present.first_day);
+        let orders = self.book.orders_of(&self.book.orders()[self.first]);
+        let has_begun = orders.flat_map(|order| &order.lines).any(|line| line.start <= now && !line.is_void());
+        let first_day = state.first_day.or(if has_begun { None } else { present.first_day });
         let quantities = state.quantities();
         self.check_first_day(state, first_day)?;
 
@@ -87,6 +89,10 @@ impl Update<'_, '_> {
                 };
                 self.state(item).is_dropped = false;
                 self.decide(item, wanted)?;
+                // Without its later terms, the item has the license from before a change, so it must be matched again.
+                if self.book.line(self.book.present_term(item, now)).tag != tag {
+                    return self.give(state);
+                }
             }
         }
 

@@ -39,7 +39,7 @@ pub struct SubscriptionState {
     #[serde(default, deserialize_with = "moment::time")]
     #[schemars(with = "Option<Moment>")]
     pub event_time: Option<Millis>,
-    /// The day on which it starts. By default, a new subscription starts today, and a future one keeps its day.
+    /// The day on which it starts. By default, that is today, unless it is yet to begin on a day that it has.
     #[serde(default, deserialize_with = "moment::first_day", skip_serializing_if = "Option::is_none")]
     pub first_day: Option<Day>,
     /// Only versions that were released by this day may run: `YYYY-MM-DD`, or `none`. By default, it stays as it is.

@@ -27,7 +27,7 @@ impl Update<'_, '_> {
         let mut terms = self.terms(item, |id| !self.book.line(id).is_void());
         while let Some(id) = terms.pop() {
             match self.judge(self.book.line(id), terms.last().copied(), paid) {
-                Verdict::Stays => return,
+                Verdict::Stays => break,
                 Verdict::NeverPaid { trial, until } => {
                     self.edit(id, Edit::Cut(Cut::Withdraw));
                     // The trial gets back the rest of the day on which it gave way.
@@ -36,6 +36,8 @@ impl Update<'_, '_> {
                 Verdict::Cut(cut) => self.edit(id, Edit::Cut(cut)),
             }
         }
+        // A trial that has given way leaves a gap before the paid term that was to follow it.
+        self.close_gaps(item, paid.start);
     }
 
     /// A state has every day from its `start` on, so a coming term that follows no other one moves there. Without a
