@@ -64,7 +64,7 @@ fn one_call_sells_a_trial_add_ons_plans_months_and_a_perpetual_license() {
     assert_eq!(["X", "Z"].map(|tag| holding(&other_plan, tag)), [has(0, "2030-12-21"), has(3, "2031-04-15")]);
     shop.go_to("2031-01-14");
     let month = set(with(state("active", &[("Z", 3)], "2031-02-14"), "billing_period", "monthly"));
-    assert_eq!(holding(&month, "Z"), has(3, "2031-03-17"));
+    assert_eq!(holding(&month, "Z"), has(3, "2031-04-15"), "the year keeps its grace period");
     let perpetual = set(with(with(state("active", &[("Z", 3)], ""), "paid_until", Value::Null), "perpetual", true));
     assert_eq!(holding(&perpetual, "Z"), (3, None));
     // The trial, the year, the month and the perpetual license.

@@ -33,7 +33,7 @@ async fn neither_a_new_nor_an_old_form_overwrites_a_subscription() {
     for customer in ["Acme", "Other"] {
         let form = [&state[..], &[("subscription", "S"), ("smart", customer)]].concat();
         let page = ann.post(NEW, &form).await;
-        assert_eq!(page.status, 409);
+        assert_eq!(page.status, 422);
         page.says("Acme/Default");
     }
     let similar = [&state[..], &[("subscription", "s"), ("smart", "Other")]].concat();

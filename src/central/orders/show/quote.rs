@@ -20,7 +20,7 @@ pub struct Quote {
     pub effects: Vec<Effect>,
     pub warnings: Vec<String>,
     /// A whole state leaves out a license that is paid for, or lets a perpetual one expire. A person should confirm that.
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub ends_paid_licenses: bool,
 }
 

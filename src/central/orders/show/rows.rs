@@ -24,7 +24,7 @@ pub struct OrderRow {
     pub smart_account_id: Option<u64>,
     pub virtual_account_id: Option<u64>,
     /// Only in the first order of a subscription, if it was stated.
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub billing_period: Option<BillingPeriod>,
 }
 
@@ -55,7 +55,7 @@ pub struct LineRow {
     #[serde(default)]
     pub final_end: bool,
     /// The last day of the maintenance that this line has sold.
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub maintenance_until: Option<Day>,
 }
 
