@@ -352,6 +352,11 @@ impl<'a> Run<'a> {
             }
             // The book checks the terms too, but cannot name the row.
             let start = line.first_day.map_or(self.change.now, Day::start);
+            if line.first_day.is_none() && line.last_day.is_some_and(|day| day < today) {
+                let message = "this day has passed; to import a term that has expired, also give its First day";
+                self.at(row, Err::<(), _>(invalid("last day", message)))?;
+                continue;
+            }
             let checked = row.length.end(start).and_then(|end| check_term(line.quantity, start, end));
             if self.at(row, checked)?.is_some() {
                 let billing = line.billing.or(Some(BillingKind::Prepaid));

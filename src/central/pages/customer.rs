@@ -228,7 +228,7 @@ pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<View
     shell = shell
         .part(Some(Advanced { title: "Address and fingerprint of central", part: values }))
         .part(Some(connect::root_link()));
-    Ok(shell.verbs(verbs.into_iter().filter(|_| viewer.may_sell())).page())
+    Ok(shell.verbs(verbs).page())
 }
 
 pub async fn list(

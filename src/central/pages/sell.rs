@@ -25,8 +25,11 @@ pub fn more([smart, va, tag]: [&str; 3], missing: Option<u64>) -> Verb {
 
 /// The button that opens a subscription with its next period filled in.
 pub fn renewal(of: &Ending) -> Verb {
-    let what = if of.maintenance { "maintenance" } else { "term" };
-    Verb::link("Renew", href(subscription_state::PATH, [("order", &*of.subscription), ("renew", what)]))
+    let what = if of.maintenance { "renew-maintenance" } else { "renew" };
+    Verb::link(
+        "Renew",
+        href(subscription_state::PATH, [("order", &*of.subscription), (what, &of.last_day.to_string())]),
+    )
 }
 
 fn form_for_more(snapshot: &Snapshot, [smart, va, tag, quantity]: [&str; 4]) -> Result<String> {

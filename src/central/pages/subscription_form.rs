@@ -70,7 +70,9 @@ async fn form_page(app: &App, viewer: &Viewer, uri: &Uri, sent: Entered) -> Answ
                 "Enter its whole state. A lower quantity or a removed license takes effect now, with no grace period.";
             let mut fields =
                 Fields::new("", "", "Continue", known.into_iter().chain(own)).says(&of.to_string()).says(says);
-            if let Some(later) = of.later_items().filter(|_| state.items.iter().all(|item| item.paid_until.is_none())) {
+            // Items that end on different days are no scheduled change.
+            let has_one_end = state.items.iter().all(|item| item.paid_until.is_none());
+            if has_one_end && let Some(later) = of.later_items() {
                 let later = subscription_list::items_in_words(&later);
                 fields =
                     fields.says(&format!("It is scheduled to have {later} later. Saving this form replaces that."));

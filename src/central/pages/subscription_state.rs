@@ -5,7 +5,7 @@ use axum::http::Uri;
 use license::{MAX_COUNT, Millis};
 use net::Problem;
 use orders::{
-    BillingPeriod, Booking, Catalog, Day, Length, OrderAction, Shown, SubscriptionItem, SubscriptionState,
+    BillingPeriod, Booking, Catalog, Day, Length, OrderAction, PaidUntil, Shown, SubscriptionItem, SubscriptionState,
     SubscriptionStatus,
 };
 use web::cell::link;
@@ -56,19 +56,25 @@ pub fn proposed(mut state: SubscriptionState, uri: &Uri, now: Millis) -> Subscri
         None if tag.is_empty() => {}
         None => state.items.push(SubscriptionItem { tag, quantity: added, paid_until: None }),
     }
-    match query(uri, "renew").as_str() {
-        "term" => {
-            state.paid_until = state.paid_until.and_then(|day| next_period(day, state.billing_period, now));
+    // A link names the last day that it renews, so that an old one does not add another period.
+    let [term, maintenance] = ["renew", "renew-maintenance"].map(|name| query(uri, name).parse::<Day>().ok());
+    if let Some(day) = term
+        && let Some(next) = next_period(day, state.billing_period, now)
+    {
+        for item in state.items.iter_mut().filter(|item| item.paid_until == Some(PaidUntil::Day(day))) {
+            item.paid_until = Some(PaidUntil::Day(next));
+        }
+        if state.paid_until == term {
+            state.paid_until = Some(next);
             state.ends = false;
-            if state.status == SubscriptionStatus::Trial {
-                state.status = SubscriptionStatus::Active;
-            }
+            state.status = state.status.max(SubscriptionStatus::Active);
         }
-        "maintenance" => {
-            let day = state.maintenance_until.and_then(|day| next_period(day.parse().ok()?, None, now));
-            state.maintenance_until = day.map(String::from);
+        if state.maintenance_until == Some(day.into()) {
+            state.maintenance_until = Some(next.into());
         }
-        _ => {}
+    }
+    if let Some(day) = maintenance.filter(|day| state.maintenance_until == Some((*day).into())) {
+        state.maintenance_until = next_period(day, None, now).map(String::from);
     }
     state
 }

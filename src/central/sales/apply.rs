@@ -25,7 +25,7 @@ pub fn apply_order(snapshot: &Snapshot, mut booking: Booking, change: &mut Chang
     let mut book = before.clone();
     let mut catalog = load_catalog(snapshot)?;
     let now = change.now;
-    let as_of = booking.effective_time(&before, named.unwrap_or_default(), change.meta.lost, now)?;
+    let as_of = booking.effective_time(&before, named, change.meta.lost, now)?;
     if let OrderAction::Subscription(_, action) = &booking.action {
         action.event().check(now)?;
     }

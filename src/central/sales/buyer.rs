@@ -33,11 +33,11 @@ pub fn subscriber(
         _ => false,
     };
     if is_other_customer || state.virtual_account.as_ref().is_some_and(|site| *site != book.account.name) {
+        let external_id = details.external_id.filter(|id| *id != name).map(|id| format!(" (external ID {id})"));
         let message = format!(
-            "subscription {id} belongs to {}, and the external ID of {name} is {}. Nothing was changed; check the IDs, \
-             or use a new subscription ID",
+            "subscription {id} belongs to {}{}. Nothing was changed; check the customer, or use a new subscription ID",
             book.customer(),
-            details.external_id.as_deref().unwrap_or("not set"),
+            external_id.unwrap_or_default(),
         );
         return Err(Refusal { reason: RefusalReason::Exists, message, field: "reference" }.into());
     }

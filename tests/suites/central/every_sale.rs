@@ -284,6 +284,21 @@ fn nothing_is_perpetual_or_ended_by_omission() {
 }
 
 #[test]
+fn a_refunded_renewal_ends_the_subscription_but_a_failed_payment_does_not() {
+    let shop = Shop::new();
+    for id in ["FAILED", "REFUNDED"] {
+        set(&shop, id, state(1, "2030-01-31")).unwrap();
+        verb(&shop, id, "renew", json!({"years": 1, "reference": format!("{id}-2")}));
+    }
+    assert!(set(&shop, "FAILED", state(1, "2030-01-31")).unwrap().quote.unwrap().ends_paid_licenses);
+    shop.act("cancel", "REFUNDED-2", json!({})).unwrap();
+    let standing = || Value::from_iter(list(&shop).iter().map(|row| json!([row["status"], row["cancelled"]])));
+    assert_eq!(standing(), json!([["active", false], ["active", true]]));
+    shop.go_to("2030-02-05");
+    assert_eq!(standing(), json!([["ended", false], ["cancelled", true]]));
+}
+
+#[test]
 fn an_id_belongs_to_its_customer() {
     let shop = Shop::new();
     let first = set(&shop, "S", state(5, "2030-12-31")).unwrap().order.id;

@@ -85,7 +85,7 @@ async fn buttons_change_the_subscription_and_an_order_beside_it_warns() {
     ann.get(&link(&customer, "History")).await.says("Subscription S-1");
     let renewals = ann.get("/renewals").await;
     let renewal = link(&renewals, "Renew");
-    assert!(renewal.ends_with("&renew=term"), "{renewal}");
+    assert!(renewal.ends_with(&format!("&renew={}", day(60))), "{renewal}");
     ann.get(&renewal).await.says("Subscription S-1");
 
     // The button of a row with 5 missing licenses.

@@ -58,12 +58,14 @@ async fn the_form_renews_removes_a_license_and_keeps_different_ends() {
     run(&central, "catalog set SEAT --name Seat");
     run(&central, "subscription set S --customer Acme --item BASE=10:perpetual --item SEAT=2 --paid-until 2080-12-31");
     let mut ann = signed_in(&central, &["ann"]).await;
-    let renewal = ann.get(&format!("{EDIT}&renew=term")).await;
+    let renew = format!("{EDIT}&renew=2080-12-31");
+    let renewal = ann.get(&renew).await;
     assert!(["2081-12-31", "perpetual"].iter().all(|value| renewal.text.contains(&format!(r#"value="{value}""#))));
     let base =
         [("tag", "BASE"), ("quantity", "10"), ("until", "perpetual"), ("status", "active"), ("last", "2081-12-31")];
     let seat = |tag| [&base[..], &[("tag-2", tag), ("quantity-2", "2")]].concat();
     save(&mut ann, EDIT, &filled(&renewal, &seat("SEAT"))).await;
+    assert!(!ann.get(&renew).await.text.contains(r#"value="2082-12-31""#), "an old link adds no second year");
     let stops = || json_of(&central, "subscription show S")["holdings"].as_array().unwrap().clone();
     let has = |n: usize| json!([stops()[n]["today"], stops()[n]["productsStop"]]);
     assert_eq!([has(0), has(1)], [json!([10, null]), json!([2, "2082-04-01"])]);

@@ -2,7 +2,7 @@
 
 use super::super::error::CliError;
 use super::super::output::{Format, Row, cell, print_json, print_list, put, text_or_none};
-use super::super::terminal::Yes;
+use super::super::terminal::{Yes, is_interactive};
 use super::booking::{Finality, Period, Renewal, Sending, ask_order, first_day, last_day};
 use super::invite::with_invitation;
 use super::order::{history, holdings, line_rows, whole};
@@ -44,7 +44,8 @@ enum Verb {
   licraft central subscription set SUB-1 --status cancelled --yes
 
 A customer's first sale prints the invitation for their server. A lower quantity or a license that you
-leave out takes effect now, with no grace period. On a terminal, the command asks before it ends a paid license.")]
+leave out takes effect now, with no grace period. On a terminal, the command asks before it ends a paid
+license that you leave out, or takes paid days away.")]
     Set(StateArgs),
     /// List the subscriptions with their state, for example to compare them with your billing system.
     #[command(after_help = "Examples:
@@ -167,6 +168,12 @@ fn item(text: &str) -> Result<SubscriptionItem, String> {
     tag_and_quantity(line).map(|(tag, quantity)| SubscriptionItem { tag, quantity, paid_until: until })
 }
 
+/// A new subscription is not found. The booking reports any other error.
+async fn is_trial(dir: &Path, id: &str) -> bool {
+    let known = ask_order(dir, Request::ShowSubscription { order: id.to_owned() }).await;
+    known.is_ok_and(|first| Subscription::from(first).trial)
+}
+
 impl StateArgs {
     async fn send(self, dir: &Path, format: Format) -> Result<(), CliError> {
         let question = match self.status {
@@ -174,7 +181,10 @@ impl StateArgs {
             SubscriptionStatus::Suspended => Some("Suspend this subscription?"),
             _ if self.item.is_empty() => {
                 return Err(CliError::usage("the state has no licenses")
-                    .hint("name all of them with --item TAG=N; to end the subscription, use --status cancelled"));
+                    .hint("a state is whole, so name all licenses with --item TAG=N; `subscription list` shows them"));
+            }
+            SubscriptionStatus::Active if is_interactive() && is_trial(dir, &self.subscription).await => {
+                Some("Convert this trial? To extend it instead, add --status trial.")
             }
             _ => None,
         };

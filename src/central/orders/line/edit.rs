@@ -112,7 +112,7 @@ impl OrderLine {
     fn cut(&mut self, cut: Cut) -> String {
         match cut {
             Cut::Cancel(at) => {
-                let at = self.cancelled_at().filter(|_| self.is_over(at)).unwrap_or(at);
+                let at = if self.is_over(at) { self.cancelled_at().unwrap_or(at) } else { at };
                 self.with_grace.remove(&at);
                 if !self.is_over(at) {
                     self.end = End::Cancelled { at, ordered: self.end.ordered() };

@@ -20,7 +20,7 @@ fn was_lost(lost: Lost, day: Day, margin: u64) -> bool {
 
 impl Booking {
     /// The time as of which the request is carried out: now, unless it is a replay. `order` is the one that it names.
-    pub fn effective_time(&self, book: &Book, order: usize, lost: Lost, now: Millis) -> Result<Millis> {
+    pub fn effective_time(&self, book: &Book, order: Option<usize>, lost: Lost, now: Millis) -> Result<Millis> {
         let has_reference = self.action.reference().is_some();
         let day = match self.options.ordered_on {
             Some(_) if !has_reference && !matches!(self.action, OrderAction::Set(..)) => {
@@ -62,14 +62,14 @@ impl Booking {
     }
 
     /// The last day of the lines that the request needs running, if they have only run out because it was lost.
-    fn last_chance(&self, book: &Book, order: usize, lost: Lost) -> Option<Day> {
+    fn last_chance(&self, book: &Book, order: Option<usize>, lost: Lost) -> Option<Day> {
         let (line, is_renewal) = match &self.action {
             OrderAction::Change(_, request) => (request.line, false),
             OrderAction::Cancel(_, request) => (request.line, false),
             OrderAction::Renew(_, renewal) => (renewal.line, true),
             OrderAction::Add(_) | OrderAction::Subscription(..) | OrderAction::Set(..) => return None,
         };
-        let ids = book.chosen(order, line).ok()?.into_iter();
+        let ids = book.chosen(order?, line).ok()?.into_iter();
         let ids = ids.map(|id| if is_renewal { book.newest(id) } else { id });
         let (end, last) = ids.map(|id| (book.line(id).ends().unwrap_or(Millis(u64::MAX)), id.order)).max()?;
         let has_run_out = book.orders()[last].history.last().is_some_and(|event| event.at < end);

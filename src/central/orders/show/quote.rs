@@ -1,10 +1,10 @@
 //! What a request changes for the customer. A confirmation shows it, and then books exactly that.
 
 use crate::book::{Book, LineId};
-use crate::catalog::Catalog;
+use crate::catalog::{Catalog, Rule};
 use crate::day::Day;
 use crate::fingerprint::fingerprint;
-use crate::line::OrderLine;
+use crate::line::{OrderLine, with_rule};
 use documents::TagUsage;
 use license::Millis;
 use schemars::JsonSchema;
@@ -19,7 +19,7 @@ pub struct Quote {
     pub id: String,
     pub effects: Vec<Effect>,
     pub warnings: Vec<String>,
-    /// A whole state leaves out a license that is paid for, or lets a perpetual one expire. A person should confirm that.
+    /// A whole state leaves out a license that is paid for, or takes paid days from it. A person should confirm that.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub ends_paid_licenses: bool,
 }
@@ -106,7 +106,10 @@ impl Book {
         for line in self.orders()[before.orders().len()..].iter().flat_map(|order| &order.lines) {
             let tag = &line.tag;
             let Some(old) = before.series(line).map(|(_, old)| old).filter(|old| old.tag == *tag).last() else {
-                let rules = line.rules.as_ref().filter(|_| self.policy(tag, line.start) != self.base_policy(tag));
+                // A date of maintenance is always that of one subscription.
+                let usual = self.base_policy(tag);
+                let differs = with_rule(self.policy(tag, line.start), Rule::Maintenance, &usual) != usual;
+                let rules = if differs { line.rules.as_ref() } else { None };
                 warnings.extend(rules.map(|rules| {
                     let rules = rules.in_words().join("; ");
                     format!("This order and its renewals have an exception from the catalog for {tag} ({rules}).")

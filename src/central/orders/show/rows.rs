@@ -1,7 +1,7 @@
 //! An order and its lines in a response.
 
 use crate::day::Day;
-use crate::line::OrderLine;
+use crate::line::{End, OrderLine};
 use crate::order::{OrderEvent, OrderRecord};
 use crate::subscription::BillingPeriod;
 use documents::BillingKind;
@@ -166,7 +166,7 @@ impl OrderRecord {
                 .collect(),
             trial: line.is_trial(),
             maintenance_until: line.maintenance(),
-            final_end: line.is_trial() || line.cancelled_at().is_some_and(|at| line.is_final(at)),
+            final_end: line.is_trial() || matches!(line.end(), End::Cancelled { at, .. } if line.is_final(at)),
             cancelled_from: line.cancelled_at().map(Day::of),
             planned: line.steps().filter(|(from, _)| *from > now).chain(line.next_steps()).map(Into::into).collect(),
         };

@@ -106,15 +106,18 @@ impl Standing {
         let lines: Vec<_> = orders.iter().flat_map(|order| &order.lines).filter(|line| !line.is_void()).collect();
         let last_day = lines.iter().map(|line| line.last_day).max_by_key(|day| (day.is_none(), *day)).flatten();
         let last: Vec<_> = lines.iter().filter(|line| line.last_day == last_day).collect();
-        let cancelled = last.iter().all(|line| line.cancelled_from.is_some());
         let has = |status: &LineStatus| lines.iter().any(|line| LineStatus::of_row(line) == *status);
         // A term that is cancelled on its first day is void, but still the last word.
-        let is_refunded =
-            orders.last().is_some_and(|last| last.lines.iter().all(|line| line.is_void() && line.final_end));
+        let is_refunded = orders.last().is_some_and(|last| {
+            last.lines
+                .iter()
+                .all(|line| line.is_void() && line.final_end && last_day.is_some_and(|day| day <= line.first_day))
+        });
+        let cancelled = is_refunded || last.iter().all(|line| line.cancelled_from.is_some());
         let status = match [LineStatus::Active, LineStatus::Future].into_iter().find(has) {
             Some(status) => status,
             None if last.iter().any(|line| is_suspended(line)) => LineStatus::Suspended,
-            None if cancelled || is_refunded => LineStatus::Cancelled,
+            None if cancelled => LineStatus::Cancelled,
             None => LineStatus::Ended,
         };
         Self {

@@ -211,7 +211,8 @@ impl Update<'_, '_> {
     fn add_term(&mut self, item: LineId, line: OrderLine, keeps_ending: bool) {
         let newest = self.book.newest(item);
         let last = self.book.line(newest);
-        let kept = last.cancelled_at().filter(|_| keeps_ending).map(|at| {
+        let cancelled = if keeps_ending { last.cancelled_at() } else { None };
+        let kept = cancelled.map(|at| {
             let lets_all_terms_run = last.ordered_end() == Some(at) && self.last_terms(item) == [newest];
             if lets_all_terms_run { Ending::AfterLastTerm } else { Ending::At(at) }
         });

@@ -32,7 +32,12 @@ impl Update<'_, '_> {
             }
             let wanted = match state.status {
                 SubscriptionStatus::Trial | SubscriptionStatus::Active => return Ok(()),
-                SubscriptionStatus::Suspended => Wanted { is_suspended: Some(true), ..Wanted::default() },
+                SubscriptionStatus::Suspended => {
+                    if state.paid_until > update.book.state_of(update.first, now).paid_until {
+                        update.warn("A suspended state sells no days. To renew, set the status active.".into());
+                    }
+                    Wanted { is_suspended: Some(true), ..Wanted::default() }
+                }
                 SubscriptionStatus::Cancelled => {
                     update.warn_of_paid_days(state);
                     Wanted::share(now, 0)
@@ -69,7 +74,7 @@ impl Update<'_, '_> {
                     self.drop_item(item, false)?;
                     continue;
                 }
-                self.warn_of_lost_days(item, until, quantity);
+                self.warn_of_lost_days(item, state, until, quantity);
                 let paid = Paid {
                     start: first_day.map(Day::start),
                     span: until.day().map_or(Span::Perpetual, |day| Span::Until(day.end())),
@@ -120,8 +125,10 @@ impl Update<'_, '_> {
 
     /// The items that each entry of the state means, and the others. An item with the entry's end fits best.
     fn match_items<'a>(&self, entries: &BTreeMap<Entry<'a>, u64>) -> (BTreeMap<Entry<'a>, Vec<LineId>>, Vec<LineId>) {
-        let license = |item: LineId| self.book.line(self.book.present_term(item, self.context.now)).tag.as_str();
-        let of_license = |item: LineId| entries.keys().copied().filter(move |(tag, _)| *tag == license(item));
+        let of_license = |item: LineId| {
+            let license = self.book.line(self.book.present_term(item, self.context.now)).tag.as_str();
+            entries.keys().copied().filter(move |(tag, _)| *tag == license)
+        };
         let (dropped, mut others): (Vec<_>, Vec<_>) =
             self.book.items(self.first).into_iter().partition(|item| self.book.is_dropped(*item));
         let mut matched = BTreeMap::<_, Vec<_>>::new();
@@ -161,8 +168,9 @@ impl Update<'_, '_> {
         let now = self.context.now;
         let last = self.book.last_term(item);
         if is_omitted && !last.is_over(now) && !self.book.is_trial_term(last) {
-            let until = last.ends().map_or_else(|| "perpetual".into(), |end| format!("paid until {}", end.last_day()));
-            let (quantity, tag) = (self.book.present_quantity(item, now), &last.tag);
+            let until = PaidUntil::of(last.ends()).in_words();
+            let quantity = self.book.present_quantity(item, now);
+            let tag = &last.tag;
             self.warn(format!("{quantity} of {tag} are {until}, but the state leaves them out, so they end now."));
             self.booked.ends_paid_licenses = true;
         }
@@ -194,27 +202,33 @@ impl Update<'_, '_> {
         }
     }
 
-    /// A state says what the customer has now, even if it also pays for the next term.
-    fn warn_of_lost_days(&mut self, item: LineId, until: PaidUntil, quantity: u64) {
+    /// A state says what the customer has now and later, whatever was paid for or planned.
+    fn warn_of_lost_days(&mut self, item: LineId, state: &SubscriptionState, until: PaidUntil, quantity: u64) {
         let now = self.context.now;
         let line = self.book.last_term(item);
-        let (tag, paid) = (&line.tag, line.granted(now));
-        let is_renewed = |end: Millis| end > Day::of(now).end() && PaidUntil::of(Some(end)) < until;
-        match (line.ends(), until) {
-            (None, PaidUntil::Day(day)) => {
-                self.warn(format!("{tag} is perpetual, but the state lets it expire on {day}."));
-                self.booked.ends_paid_licenses = true;
-            }
-            (Some(end), _) if quantity < paid && is_renewed(end) && !self.book.is_trial_term(line) => {
-                self.warn(format!(
-                    "{paid} of {tag} are paid until {}, but the customer has {quantity} from now on. To keep them, set \
-                     the present items now, and the new ones on {}.",
-                    end.last_day(),
-                    end.day()
-                ));
-            }
-            _ => {}
+        if self.book.is_trial_term(line) || line.is_over(now) {
+            return;
         }
+        let tag = &line.tag;
+        let paid = self.book.present_quantity(item, now);
+        let known = PaidUntil::of(line.ends());
+        let planned = line.planned_level(Millis(u64::MAX));
+        let warning = if until < known || state.status == SubscriptionStatus::Trial {
+            self.booked.ends_paid_licenses = true;
+            let what = if until < known { format!("ends it on {}", String::from(until)) } else { "is a trial".into() };
+            format!("{tag} is {}, but the state {what}.", known.in_words())
+        } else if planned != paid && planned != quantity {
+            format!("{tag} was scheduled to change to {planned}, and the state replaces that with {quantity}.")
+        } else if let Some(day) = known.day().filter(|day| quantity < paid && *day > Day::of(now) && known < until) {
+            format!(
+                "{paid} of {tag} are paid until {day}, but the customer has {quantity} from now on. To keep them, set \
+                 the present items now, and the new ones on {}.",
+                day.end().day()
+            )
+        } else {
+            return;
+        };
+        self.warn(warning);
     }
 }
 

@@ -163,6 +163,10 @@ impl PaidUntil {
         end.map_or(Self::Perpetual, |end| Self::Day(Day::before(end)))
     }
 
+    pub(crate) fn in_words(self) -> String {
+        self.day().map_or_else(|| "perpetual".into(), |day| format!("paid until {day}"))
+    }
+
     pub(crate) const fn day(self) -> Option<Day> {
         if let Self::Day(day) = self { Some(day) } else { None }
     }

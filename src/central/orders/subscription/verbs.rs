@@ -43,7 +43,10 @@ impl Update<'_, '_> {
         }
         if items.is_empty() {
             let name = self.book.orders()[self.first].name();
-            return Err(refused(RefusalReason::InUse, format!("{name} is perpetual, so it cannot be renewed")));
+            return Err(refused(
+                RefusalReason::InUse,
+                format!("{name} is perpetual, so it cannot be renewed; to renew its maintenance, set its state"),
+            ));
         }
         if request.quantity.is_some() && items.len() > 1 {
             return Err(self.book.which_line(self.booked.order));
@@ -175,8 +178,8 @@ impl Update<'_, '_> {
             return Err(self.book.over(id));
         }
         request.last_day.map_or(Ok(()), |day| self.book.check_last_day(id, day, now))?;
-        let term = Some(OneTerm { id, start: None, last_day: request.last_day });
-        self.decide_term(Wanted { term, quantity: request.quantity.map(|count| (from, count)), ..Wanted::default() })
+        let term = OneTerm { id, start: None, last_day: request.last_day };
+        self.decide_term(term, Wanted { quantity: request.quantity.map(|count| (from, count)), ..Wanted::default() })
     }
 
     pub(crate) fn cancel_order(&mut self, order: usize, request: &CancelOrder) -> Result<()> {
@@ -185,16 +188,15 @@ impl Update<'_, '_> {
         if ids.iter().map(|id| self.book.line(*id)).all(|line| line.is_over(from) && line.cancelled_at().is_none()) {
             return Err(self.book.over(ids[0]));
         }
-        ids.into_iter().try_for_each(|id| self.decide_term(Wanted { term: Some(id.into()), ..Wanted::share(from, 0) }))
+        ids.into_iter().try_for_each(|id| self.decide_term(id.into(), Wanted::share(from, 0)))
     }
 
     /// Reminds the user that a later term is not affected.
-    fn decide_term(&mut self, wanted: Wanted) -> Result<()> {
-        let Some(OneTerm { id, .. }) = wanted.term else { return Ok(()) };
-        if let Some(renewal) = self.book.later_renewal(id) {
+    fn decide_term(&mut self, term: OneTerm, wanted: Wanted) -> Result<()> {
+        if let Some(renewal) = self.book.later_renewal(term.id) {
             self.warn(format!("Its renewal {renewal} stays as it is."));
         }
-        self.decide(self.book.item_of(id), wanted)
+        self.decide(self.book.item_of(term.id), Wanted { term: Some(term), ..wanted })
     }
 }
 
@@ -261,5 +263,5 @@ fn first_moment(from: Option<Day>, now: Millis) -> Result<Millis> {
 }
 
 fn perpetual(tag: &str) -> Refusal {
-    invalid("from", format!("{tag} is perpetual, so its term has no end; give a first day instead"))
+    invalid("from", format!("{tag} is perpetual, so its term has no end; say from which day it applies"))
 }
