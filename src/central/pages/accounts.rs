@@ -58,11 +58,8 @@ pub fn rules(has: &Balance) -> Cell {
         .class("sub")
 }
 
-pub fn license_verbs(account: &AccountRow, has: &Balance, viewer: &Viewer) -> Vec<Verb> {
+pub fn license_verbs(account: &AccountRow, has: &Balance) -> Vec<Verb> {
     let place = [&account.smart_account, account.virtual_account.as_deref().unwrap_or_default(), has.tag];
-    if !viewer.may(Access::Sellers) {
-        return Vec::new();
-    }
     let policy = has.license.map(|_| Verb::link("Policy", policy::about("/policy", place)));
     [sell::more(place, Some(has.missing()))].into_iter().chain(policy).collect()
 }
@@ -86,7 +83,7 @@ fn row(account: &AccountRow, has: &Balance, viewer: &Viewer) -> Row {
         ]);
     }
     cells.resize(COLUMNS.len(), Cell::default());
-    Row::new(cells, license_verbs(account, has, viewer))
+    Row::new(cells, license_verbs(account, has))
 }
 
 /// Reads the current numbers of each position.

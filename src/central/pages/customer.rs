@@ -81,7 +81,7 @@ fn licenses(of: &Customer, viewer: &Viewer) -> List {
             accounts::rules(&has).below(own),
             coverage(has.in_use, has.spare(), 0)
         ];
-        Row::new(cells, accounts::license_verbs(account, &has, viewer))
+        Row::new(cells, accounts::license_verbs(account, &has))
     });
     let columns = vec![
         column("License"),
@@ -110,29 +110,27 @@ fn sites(of: &Customer, viewer: &Viewer, hosting: Option<&String>) -> List {
     let bound: BTreeMap<_, _> = of.servers.iter().map(|server| (&server.virtual_account, server)).collect();
     let rows = of.accounts.iter().map(|account| {
         let va = name_of(account);
-        let verb =
-            |text, path| viewer.may_sell().then(|| Verb::link(text, href(path, [("smart", &*of.name), ("va", va)])));
+        let verb = |text, path| Verb::link(text, href(path, [("smart", &*of.name), ("va", va)]));
         let verbs = [
             verb("Invite", "/accounts/new"),
             verb("Offline terms", "/customer/offline"),
             verb("Rename", "/customer/rename"),
             verb("Move", "/customer/move"),
         ]
-        .into_iter()
-        .flatten();
+        .into_iter();
         let Some(server) = bound.get(&account.virtual_account) else {
             return Row::new(
                 cells![va, Badge(Tone::Plain, "No server"), "", "", ""],
-                verbs.chain(verb("Host", hosting::CUSTOMER)),
+                verbs.chain([verb("Host", hosting::CUSTOMER)]),
             );
         };
         let is_hosted = hosting == Some(&server.server);
         let name = if is_hosted { Cell::from("Hosted") } else { Cell::from(&server.server).class("mono") };
         let name = name.below(server.account.as_ref());
-        let connection = if is_hosted { verb("Connection string", hosting::CUSTOMER) } else { None };
-        let stop = if is_hosted { verb("Stop hosting", hosting::STOP) } else { None };
+        let connection = is_hosted.then(|| verb("Connection string", hosting::CUSTOMER));
+        let stop = is_hosted.then(|| verb("Stop hosting", hosting::STOP));
         let cells = cells![va, servers::status(server, viewer.now), Time(server.heard()), server.instances, name];
-        Row::new(cells, connection.into_iter().chain(verbs).chain(stop).chain(servers::verbs(server, viewer)))
+        Row::new(cells, connection.into_iter().chain(verbs).chain(stop).chain(servers::verbs(server)))
     });
     let columns = vec![
         column("Virtual Account"),

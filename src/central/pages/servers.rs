@@ -2,7 +2,7 @@
 
 use super::accounts::customer;
 use super::{Answer, App, Viewer, unexpected};
-use crate::api::{Access, Reply, Request};
+use crate::api::{Reply, Request};
 use crate::caller::Caller;
 use crate::servers::{ServerRow, list_servers, server_rows};
 use crate::store::{RESUME, ServerStatus, Snapshot};
@@ -54,24 +54,23 @@ pub fn status(row: &ServerRow, now: Millis) -> Badge {
     }
 }
 
-pub fn verbs(row: &ServerRow, viewer: &Viewer) -> Vec<Verb> {
-    let operator = viewer.may(Access::Operators);
+pub fn verbs(row: &ServerRow) -> Vec<Verb> {
     let account = row.account.as_deref().unwrap_or_default();
     let mut actions = Vec::new();
-    if operator && matches!(row.current_status(), ServerStatus::Silent | ServerStatus::Contested) {
+    if matches!(row.current_status(), ServerStatus::Silent | ServerStatus::Contested) {
         actions.push(Action::Readopt);
     }
-    if operator && row.current_status() != ServerStatus::Revoked {
+    if row.current_status() != ServerStatus::Revoked {
         actions.push(Action::Revoke);
     }
-    if operator && !account.is_empty() {
+    if !account.is_empty() {
         actions.push(Action::Release);
     }
     actions.into_iter().map(|action| action.verb(&row.server, account)).collect()
 }
 
 pub fn row(row: ServerRow, viewer: &Viewer) -> Row {
-    let (status, verbs) = (status(&row, viewer.now), verbs(&row, viewer));
+    let (status, verbs) = (status(&row, viewer.now), verbs(&row));
     let place = row.smart_account.zip(row.virtual_account).map(|(smart, va)| customer(format!("{smart}/{va}"), &smart));
     let cells = cells![
         place.unwrap_or_else(|| "No customer".into()),

@@ -88,6 +88,6 @@ pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<View
     let statuses = LineStatus::ALL.map(|status| (status.name(), orders::status_name(status)));
     let statuses = statuses.into_iter().chain([(TRIAL, "Trial")]);
     let table = table.search("Subscription, customer or license").choice("show", "Any status", statuses);
-    let new = viewer.may_sell().then(|| Verb::link("New subscription", subscription_state::PATH));
+    let new = [Verb::link("New subscription", subscription_state::PATH)];
     Ok(viewer.shell(PATH, "Subscriptions").verbs(new).table(table.empty("No subscriptions yet.").counting_all()).page())
 }
