@@ -7,12 +7,9 @@ use super::booking::{first_day, last_day};
 use super::print::done;
 use super::release_date::{self, ReleaseDate};
 use central::admin::{Day, Grace, PolicyChange, Request, SetLicense, attribute};
-use clap::builder::{EnumValueParser, PossibleValue, TypedValueParser};
-use clap::parser::ValueSource;
-use clap::{Arg, Command, ValueEnum};
+use clap::ValueEnum;
 use documents::BillingKind;
 use license::{Copies, OverUse};
-use std::ffi::OsStr;
 use std::path::Path;
 
 /// Set the purchased quantity or the rules of a license for a virtual account.
@@ -54,9 +51,9 @@ pub struct Args {
     /// The term has no end.
     #[arg(long, conflicts_with = "term_end")]
     perpetual: bool,
-    /// Billing type of the term. If omitted, an existing term keeps its billing type.
-    #[arg(long, value_parser = BillingParser, default_value = "prepaid")]
-    billing: Typed,
+    /// Billing type of the term. Default: that of the existing term, or prepaid.
+    #[arg(long, value_enum)]
+    billing: Option<BillingArg>,
     #[command(flatten)]
     rules: LicenseArgs,
 }
@@ -177,35 +174,6 @@ impl From<BillingArg> for BillingKind {
     }
 }
 
-/// The billing if the user has typed it. The default is only for a new term, so central applies it.
-#[derive(Clone, Debug)]
-struct Typed(Option<BillingArg>);
-
-#[derive(Clone)]
-struct BillingParser;
-
-impl TypedValueParser for BillingParser {
-    type Value = Typed;
-
-    fn parse_ref(&self, command: &Command, arg: Option<&Arg>, value: &OsStr) -> Result<Typed, clap::Error> {
-        EnumValueParser::<BillingArg>::new().parse_ref(command, arg, value).map(Some).map(Typed)
-    }
-
-    fn parse_ref_(
-        &self,
-        command: &Command,
-        arg: Option<&Arg>,
-        value: &OsStr,
-        source: ValueSource,
-    ) -> Result<Typed, clap::Error> {
-        if source == ValueSource::DefaultValue { Ok(Typed(None)) } else { self.parse_ref(command, arg, value) }
-    }
-
-    fn possible_values(&self) -> Option<Box<dyn Iterator<Item = PossibleValue> + '_>> {
-        Some(Box::new(BillingArg::value_variants().iter().filter_map(ValueEnum::to_possible_value)))
-    }
-}
-
 pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError> {
     let mut asked = SetLicense {
         smart_account: args.smart_account,
@@ -215,7 +183,7 @@ pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError>
         first_day: args.term_start,
         last_day: args.term_end,
         perpetual: args.perpetual,
-        billing: args.billing.0.map(Into::into),
+        billing: args.billing.map(Into::into),
         export_controlled: args.rules.export_controlled(),
         covered_by: args.rules.covered_by(),
         name: args.rules.name,
