@@ -2,7 +2,7 @@
 
 use crate::caller::Caller;
 use crate::refusal::Result;
-use crate::sales::{EntitlementRecord, Reference, book_with, load_catalog, numbered_order};
+use crate::sales::{EntitlementRecord, Reference, book_with, load_catalog, numbered_order, subscriptions_of};
 use crate::store::{SmartAccount, Snapshot, VirtualAccount};
 use documents::LicenseTerms;
 use input::name::look;
@@ -47,9 +47,10 @@ pub fn search_all(snapshot: &Snapshot, caller: &Caller, text: &str) -> Result<Se
             continue;
         }
         let Some((book, index)) = book_with(snapshot, &order)? else { continue };
-        let orders = book.subscription_orders().into_iter().find(|orders| orders.contains(&index));
-        let row = orders.map(|orders| book.subscription_row(&orders, snapshot.now));
-        subscriptions.extend(row.filter(|row| subscriptions.iter().all(|known| known.id != row.id)));
+        let first = book.orders()[book.first_order(index)].id();
+        if subscriptions.iter().all(|known| known.id != first) {
+            subscriptions.extend(subscriptions_of(snapshot, &book)?.into_iter().filter(|row| row.id == first));
+        }
         if subscriptions.len() == MAX_RESULTS {
             break;
         }

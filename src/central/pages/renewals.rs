@@ -66,7 +66,7 @@ pub fn ending(line: &Ending, viewer: &Viewer) -> Row {
     let cells = cells![
         Cell::from(&line.name).below(&line.tag),
         &line.tag,
-        Cell::from(line.last_day.to_string()).below(remark),
+        Cell::from(line.last_day.to_string()).class("whole").below(remark),
         line.days_left,
         line.quantity,
         line.in_use,

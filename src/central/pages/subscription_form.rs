@@ -72,7 +72,10 @@ async fn form_page(app: &App, viewer: &Viewer, uri: &Uri, sent: Entered) -> Answ
                 Fields::new("", "", "Continue", known.into_iter().chain(own)).says(&of.to_string()).says(says);
             // Items that end on different days are no scheduled change.
             let has_one_end = state.items.iter().all(|item| item.paid_until.is_none());
-            if has_one_end && let Some(later) = of.later_items() {
+            if !has_one_end {
+                fields =
+                    fields.says("A license without an own end (YYYY-MM-DD, or perpetual) ends with the subscription.");
+            } else if let Some(later) = of.later_items() {
                 let later = subscription_list::items_in_words(&later);
                 fields =
                     fields.says(&format!("It is scheduled to have {later} later. Saving this form replaces that."));

@@ -44,7 +44,11 @@ pub fn state_cells(of: &SubscriptionRow) -> Vec<Cell> {
     let maintenance = of.maintenance_until.map(|day| format!("maintenance until {day}"));
     let will_end = of.cancelled && of.status == LineStatus::Active && !of.trial;
     let status = if will_end { Badge(Tone::Warn, "Ends") } else { orders::badge(of.status, of.trial) };
-    cells![Cell::from(items_in_words(&of.items)).below(later), Cell::from(paid_until).below(maintenance), status]
+    cells![
+        Cell::from(items_in_words(&of.items)).below(later),
+        Cell::from(paid_until).class("whole").below(maintenance),
+        status
+    ]
 }
 
 pub fn verbs(of: &SubscriptionRow, viewer: &Viewer) -> Vec<Verb> {
@@ -61,7 +65,7 @@ fn row(of: &SubscriptionRow, viewer: &Viewer) -> Row {
 }
 
 fn columns() -> Vec<Column> {
-    let owner = [column("Customer"), column("Virtual Account").optional(), column("External ID").detail()];
+    let owner = [column("Customer"), column("Virtual Account").optional(), column("External ID").minor()];
     [&[sentences("Subscription")][..], &owner, STATE].concat()
 }
 

@@ -120,7 +120,7 @@ fn item_fields(line: usize, item: Option<&SubscriptionItem>, catalog: &Catalog, 
     if !has_own_ends {
         return side_by_side([license, count]).into();
     }
-    let until = field(until, format!("Own end{number}")).with("placeholder", "YYYY-MM-DD or perpetual");
+    let until = field(until, format!("Own end{number}"));
     side_by_side([license, count, until.value(or_empty(item.and_then(|item| item.paid_until)))]).into()
 }
 

@@ -211,8 +211,7 @@ impl Book {
     }
 
     /// For the orders with these indexes, of which the first starts the subscription.
-    #[must_use]
-    pub fn subscription_row(&self, orders: &[usize], now: Millis) -> SubscriptionRow {
+    fn subscription_row(&self, orders: &[usize], now: Millis) -> SubscriptionRow {
         let first = &self.orders()[orders[0]];
         let orders: Vec<_> = orders.iter().map(|order| self.orders()[*order].row(now)).collect();
         let Standing { status, last_day, cancelled, trial, first_day, maintenance_until } = Standing::of(&orders);
