@@ -85,8 +85,9 @@ impl Update<'_, '_> {
         if has_no_day_left && previous.is_some() {
             return Verdict::Cut(Cut::Withdraw);
         }
-        let kind = if line.ordered_end().is_some() { line.kind() } else { self.book.orders()[self.first].term_kind() };
-        Verdict::Cut(Cut::Shorten(Expiry::new(end, kind)))
+        // A term in months stays one, or it could pass for a short trial.
+        let ordered = line.end().ordered().unwrap_or(Expiry::new(end, self.book.orders()[self.first].term_kind()));
+        Verdict::Cut(Cut::Shorten(Expiry { at: end, ..ordered }))
     }
 
     /// Whether the paid days are a first payment after a trial. A billing system that has failed to collect it names the
