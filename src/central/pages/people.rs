@@ -153,7 +153,9 @@ async fn create_user(
     uri: Uri,
     form: Form,
 ) -> Answer {
-    let (shell, name, password) = (viewer.shell(USERS, "Users"), form.text("name"), random::token());
+    let shell = viewer.shell(USERS, "Users");
+    let name = form.text("name");
+    let password = random::token();
     let hash = hashed(&app, &name, &password).await;
     let role = Role::named(&form.text("access"));
     let request = chosen_customer(&form, role.is_some()).and_then(|smart_account| {
@@ -209,7 +211,9 @@ async fn change_user(
     Path(verb): Path<String>,
     uri: Uri,
 ) -> Answer {
-    let (shell, name, password) = (viewer.shell(USERS, "Users"), query(&uri, "name"), random::token());
+    let shell = viewer.shell(USERS, "Users");
+    let name = query(&uri, "name");
+    let password = random::token();
     let request = match verb.as_str() {
         // So an operator always remains, and one's own changes need the password.
         _ if name == viewer.user.name => Err(Problem::invalid("only another operator can do this to your user")),

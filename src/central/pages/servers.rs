@@ -70,7 +70,8 @@ pub fn verbs(row: &ServerRow) -> Vec<Verb> {
 }
 
 pub fn row(row: ServerRow, viewer: &Viewer) -> Row {
-    let (status, verbs) = (status(&row, viewer.now), verbs(&row));
+    let status = status(&row, viewer.now);
+    let verbs = verbs(&row);
     let place = row.smart_account.zip(row.virtual_account).map(|(smart, va)| customer(format!("{smart}/{va}"), &smart));
     let cells = cells![
         place.unwrap_or_else(|| "No customer".into()),

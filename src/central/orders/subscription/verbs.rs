@@ -136,7 +136,8 @@ impl Update<'_, '_> {
             self.decide(item, Wanted { ending: Some(Ending::GoesOn), ..Wanted::default() })?;
             let last = self.book.last_term(item);
             if let Some(end) = last.ordered_end().filter(|end| *end <= self.context.now && !self.is_cancelled(item)) {
-                let (tag, day) = (&last.tag, end.last_day());
+                let tag = &last.tag;
+                let day = end.last_day();
                 self.warn(format!("The last term of {tag} expired on {day}. Renew the subscription."));
             }
         }
