@@ -94,7 +94,8 @@ pub fn apply_order(snapshot: &Snapshot, mut booking: Booking, change: &mut Chang
 fn check_shown(shown: Option<Shown>, book: &StoredBook, first: Option<usize>) -> Result<()> {
     match shown.zip(first) {
         Some((Shown::New, first)) => {
-            let (name, owner) = (book.orders()[first].name(), book.customer());
+            let name = book.orders()[first].name();
+            let owner = book.customer();
             let message = format!("subscription {name} of {owner} already has this ID; edit it, or use a new ID");
             Err(Refusal { reason: RefusalReason::Exists, message, field: "reference" }.into())
         }
