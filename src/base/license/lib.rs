@@ -134,7 +134,8 @@ pub use products::{
     InstanceChange, LAPSE_GRACE, LAPSES_PER_APPLY, LastAnswer, LastRequest, Link, MAX_CLAIMS, MAX_DEVICES, MAX_FORKS,
     MAX_INSTANCES, MAX_REVOKED, NameTarget, OverUsed, RENEW_IN_COMPLIANCE, RENEW_OUT_OF_COMPLIANCE,
     REVOCATION_LIST_LIFE, REVOCATION_LIST_PERIOD, REVOKED_BLOCK, REVOKED_BLOCKS_PER_APPLY, Readmitted, Registered,
-    Revocation, RevocationList, RevocationReason, RevokedBlock, Sender, Stranded, StrandedParty, StrandedProduct, Udi,
+    Release, Revocation, RevocationList, RevocationReason, RevokedBlock, RunOrigin, Sender, Stranded, StrandedParty,
+    StrandedProduct, Udi,
 };
 pub use queue::{MAX_WAITERS, PLACE_SECONDS, PastWait, QueueClock, SeparateWait, WaitPart, WaitTurn, Waiter};
 pub use requests::{Authorization, InstanceAction, LicenseStatus};
@@ -158,9 +159,10 @@ pub use synchronization::{
 };
 pub use terms::{
     Billing, Copies, CountedBy, ENFORCE_AFTER, Entitlement, LEASE_SECONDS, License, MAX_ATTRIBUTE_BYTES,
-    MAX_ATTRIBUTES, MAX_BORROW_DAYS, MAX_COVERS, MAX_GRACE_DAYS, MAX_LABEL, MAX_LABELS, MAX_LICENSES_PER_ACCOUNT,
-    MAX_OPEN_TERMS, MAX_PROOF, MAX_REPORT_DAYS, MAX_TERMS, MAX_TOLERATED, MAX_VERSION_NUMBERS, Meter, OverUse, Period,
-    Policy, Proofs, RENEWAL_GAP, Term, TermEnd, TermEnds, Versions, next_change, quantity_at,
+    MAX_ATTRIBUTES, MAX_BORROW_DAYS, MAX_COVERS, MAX_GRACE_DAYS, MAX_HOLD_DAYS, MAX_LABEL, MAX_LABELS,
+    MAX_LICENSES_PER_ACCOUNT, MAX_OPEN_TERMS, MAX_PROOF, MAX_REPORT_DAYS, MAX_SHARING_PRODUCTS, MAX_TERMS,
+    MAX_TOLERATED, MAX_VERSION_NUMBERS, Meter, OverUse, Period, Policy, Proofs, RENEWAL_GAP, Term, TermEnd, TermEnds,
+    Versions, next_change, quantity_at,
 };
 pub use tokens::{
     MAX_TOKEN_DAYS, MAX_TOKEN_USES, MAX_TOKENS_PER_VIRTUAL_ACCOUNT, MIN_TOKEN_DAYS, TOKEN_DAYS, TOKEN_USES, Token,

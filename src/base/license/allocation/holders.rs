@@ -1,4 +1,4 @@
-//! What several product instances have in common: a device or user that is counted once, and the targets of
+//! What several product instances have in common: a device, user or installation that is counted once, and the targets of
 //! allocation rules. Each applies within one virtual account.
 
 use super::{Reservations, Reserved, RuleTarget, SeatRule, Targets};
@@ -95,8 +95,12 @@ impl Holders {
         let holder = instance.holder.as_ref()?;
         let (_, by) = holder.shared.iter().find(|(shared, _)| *shared == license)?;
         let device = || self.machines.get(&instance.id).map_or(&*instance.udi.sn, |machine| machine);
-        let name = if *by == CountedBy::User { holder.user_key() } else { device() };
-        (!name.is_empty()).then(|| (instance.va, license, *by, name.to_owned()))
+        let name = match by {
+            CountedBy::Instance => format!("installation {}", holder.installation),
+            CountedBy::Device => device().to_owned(),
+            CountedBy::User => holder.user_key().to_owned(),
+        };
+        (!name.is_empty()).then_some((instance.va, license, *by, name))
     }
 
     fn share(&self, instance: &Instance, license: LicenseId, count: u64) -> Option<(Group, u64, InstanceId)> {
@@ -243,6 +247,13 @@ impl Instance {
 }
 
 impl State {
+    /// The entry of [`Holder::shared`] for a license that the runs of an installation share.
+    pub(crate) fn shared_by_installation(&self, license: LicenseId) -> Option<(LicenseId, CountedBy)> {
+        let policy = &self.license(license)?.policy;
+        (policy.counted_by == CountedBy::Instance && !policy.is_counted_by_run())
+            .then_some((license, CountedBy::Instance))
+    }
+
     /// The device or user with whose other instances this one shares a license.
     pub(crate) fn sharing_group(&self, instance: &Instance, license: LicenseId) -> Option<Group> {
         self.index.holders.group(instance, license)

@@ -13,7 +13,7 @@ use crate::frozen::options::CommandOptions;
 use crate::history::{Access, NewEvent};
 use crate::metering::Report;
 use crate::privacy::PastKey;
-use crate::products::{Device, IdCertificate, Sender, Udi};
+use crate::products::{Device, IdCertificate, RunOrigin, Sender, Udi};
 use crate::requests::InstanceAction;
 use crate::rotation::Resealed;
 use crate::seats::Silent;
@@ -742,6 +742,18 @@ pub enum Command {
     Advertise {
         node_id: u64,
         address: Option<String>,
+    },
+    /// Registers one run of a product as a job, without a token for jobs. The fields are those of [`Self::Register`].
+    RegisterRun {
+        origin: RunOrigin,
+        pid: String,
+        host_name: Option<String>,
+        /// Its machine, if `host_name` is the name of the run.
+        job_host: Option<String>,
+        product_type: String,
+        software_version: String,
+        certificate: IdCertificate,
+        first_request: Option<Box<FirstRequest>>,
     },
     #[cfg(feature = "next")]
     NoteUser {

@@ -14,6 +14,7 @@ impl Command {
                 | Self::NoteAddresses { .. }
                 | Self::DismissStranded { .. }
                 | Self::Advertise { .. }
+                | Self::RegisterRun { .. }
                 | Self::NoteDelivery { progress: Some(_), .. }
         )
     }

@@ -281,6 +281,7 @@ impl State {
             | Command::KeepAttestation { .. }
             | Command::FailRegistration { .. }
             | Command::Register { .. }
+            | Command::RegisterRun { .. }
             | Command::Readmit { .. }
             | Command::WantServerCertificate { .. }
             | Command::KeepServerKey { .. }

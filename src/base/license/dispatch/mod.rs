@@ -251,7 +251,14 @@ impl<'a> Apply<'a> {
             }
             Command::SetOfflinePeriod { account, days } => self.set_offline_period(*account, *days),
             Command::FailSync { account, seq, reason } => self.fail_sync(*account, *seq, reason),
-            Command::Register { first_request, .. } => self.register_and_request(command, first_request.as_deref()),
+            Command::Register { first_request, .. } => {
+                let registered = self.register(command)?;
+                Ok(self.after_registration(registered, first_request.as_deref()))
+            }
+            Command::RegisterRun { first_request, .. } => {
+                let registered = self.register_run(command)?;
+                Ok(self.after_registration(registered, first_request.as_deref()))
+            }
             Command::Readmit { account, binding, .. } => match binding {
                 Some(binding) => self.readmit_bound(*account, binding, command),
                 None => self.readmit(command),

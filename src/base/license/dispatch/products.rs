@@ -1,7 +1,7 @@
 //! What the commands of products need before their subject carries them out.
 
 use crate::basics::{InstanceId, MAX_NAME, MAX_TEXT, Refusal, inputs};
-use crate::command::{Command, FirstRequest};
+use crate::command::FirstRequest;
 use crate::products::{Registered, Sender};
 use crate::state::{Apply, Done, Outcome};
 
@@ -28,17 +28,17 @@ impl Apply<'_> {
         Ok(())
     }
 
-    pub(super) fn register_and_request(&mut self, registration: &Command, request: Option<&FirstRequest>) -> Done {
-        let registered = self.register(registration)?;
+    /// Carries out the request that a registration has brought.
+    pub(super) fn after_registration(&mut self, registered: Outcome, request: Option<&FirstRequest>) -> Outcome {
         // The leader may be about to end the leases of a known instance. Only a request of its own prevents that.
         let (&Outcome::Registered(Registered { instance, repeated: false, .. }), Some(request)) =
             (&registered, request)
         else {
-            return Ok(registered);
+            return registered;
         };
         self.settle_pools();
         // The registration holds even so. The product gets the refusal when it sends the request separately.
-        Ok(self.first_request(instance, request).unwrap_or(registered))
+        self.first_request(instance, request).unwrap_or(registered)
     }
 
     fn first_request(

@@ -55,11 +55,31 @@ pub fn with_options(mut command: Command) -> Command {
         options.expected.insert(0, *record);
         command = *inner;
     }
+    drop_new_fields(&mut command);
     options.exchange(&mut command);
     if options == CommandOptions::default() {
         return command;
     }
     Command::WithOptions { options: options.into(), command: command.into() }
+}
+
+/// The last release counts as if these fields were not set. Central sends each policy again at each synchronization.
+fn drop_new_fields(command: &mut Command) {
+    let drop_from = |sender: &mut Sender| {
+        sender.run_lease = 0;
+        sender.releases.clear();
+    };
+    match command {
+        Command::Numbered { sender, .. } => drop_from(sender),
+        Command::Register { first_request: Some(request), .. } => drop_from(&mut request.sender),
+        Command::ActivateAccount { entitlements, .. } | Command::CompleteSync { entitlements, .. } => {
+            for entitlement in entitlements {
+                entitlement.policy.counts_runs = false;
+                entitlement.policy.hold_days = 0;
+            }
+        }
+        _ => {}
+    }
 }
 
 impl CommandOptions {

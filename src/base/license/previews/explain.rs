@@ -126,7 +126,7 @@ impl State {
         check_borrower(&instance, &sender)?;
         let usage = [(license.tag.clone(), inquiry.count)];
         let mut refused = apply.use_licenses(&mut instance, license.account, &usage, &sender, false)?;
-        refused.extend(apply.take_back(&mut instance, ""));
+        refused.extend(apply.take_back(&mut instance, &sender));
         apply.lease_seats(&mut instance, &sender);
         Ok((instance, refused.pop()))
     }

@@ -23,7 +23,7 @@ pub use limits::{
 pub(crate) use records::{Counts, instance_name};
 pub use records::{
     Device, Duplicate, Holder, IdCertificate, Instance, LastAnswer, LastRequest, OverUsed, Readmitted, Registered,
-    Sender, Udi,
+    Release, RunOrigin, Sender, Udi,
 };
 pub use revocation::{Revocation, RevocationList, RevocationReason, RevokedBlock};
 pub use stranded::{Affected, NameTarget, Stranded, StrandedParty, StrandedProduct};
@@ -140,6 +140,9 @@ impl Index {
         if old.seats != new.seats || old.claims != new.claims {
             self.forget_seats(old);
             self.note_seats(new);
+        }
+        if old.ephemeral && !new.ephemeral {
+            self.jobs.remove(&new.id);
         }
         self.holders.replace(old, new);
         self.holdings.remove(old);

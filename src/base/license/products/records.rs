@@ -132,7 +132,7 @@ pub struct Holder {
     pub user: String,
     /// The group of products to which it belongs. Can be empty.
     pub label: String,
-    /// The licenses that are not counted by instance, as their policy was at the last request.
+    /// The licenses that it shares with other instances, as their policy was at the last request.
     pub shared: Vec<(LicenseId, CountedBy)>,
     /// See [`crate::State::user_key`]. `None` if that is `user` itself.
     pub folded_user: Option<String>,
@@ -145,6 +145,26 @@ pub struct Holder {
     /// What its token has fixed.
     pub has_fixed_user: bool,
     pub fixed_group: Option<GroupId>,
+    /// A product and its runs have the same number, and share the licenses that are counted by instance. 0: none.
+    pub installation: u64,
+}
+
+/// What entitles a run to register.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum RunOrigin {
+    /// A token that is not for jobs. See [`Holder::installation`].
+    Token { hash: Digest32, installation: u64 },
+    /// The key of a registered product.
+    Product { instance: InstanceId, key_hash: Digest32 },
+}
+
+/// The version that uses one license, if the processes of a product have different ones.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Release {
+    pub tag: String,
+    pub software_version: String,
+    /// Can be empty.
+    pub release_date: String,
 }
 
 /// A second copy of a product instance runs.
@@ -317,6 +337,21 @@ pub struct Sender {
     /// It has stopped using its borrowed licenses offline. It keeps those that it requests, so a seat becomes a lease
     /// without a moment in which a waiter could take it.
     pub ends_borrowing: bool,
+    /// It is one run that needs a license which is counted by run, and this is the lease of that license. Otherwise 0.
+    pub run_lease: u64,
+    /// They replace its version and release date for some licenses.
+    pub releases: Vec<Release>,
+}
+
+impl Sender {
+    /// The version and the release date by which a license of `instance` is judged.
+    #[must_use]
+    pub fn release_for<'a>(&'a self, instance: &'a Instance, tag: &str) -> (&'a str, &'a str) {
+        match self.releases.iter().find(|release| release.tag == tag) {
+            Some(release) => (&release.software_version, &release.release_date),
+            None => (&instance.software_version, &self.release_date),
+        }
+    }
 }
 
 pub(crate) fn instance_name(host_name: Option<&str>, udi: &Udi) -> String {

@@ -8,7 +8,7 @@ mod limits;
 mod records;
 
 pub(crate) use apply::borrow::{AWAITED, borrowed_days};
-pub(crate) use apply::still_held;
+pub(crate) use apply::{lease_of, still_held};
 pub use limits::{BORROW_MARGIN, IDLE_JOB_SECONDS, LEASES_PER_COMMAND, MAX_SEAT_SUMS, SEAT_USERS_PER_DAY};
 pub use records::{Claim, Seat, SeatUse, Silent, Unreturned};
 

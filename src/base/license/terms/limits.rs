@@ -26,6 +26,10 @@ pub const MAX_TOLERATED: u64 = 1_000;
 pub const LEASE_SECONDS: std::ops::RangeInclusive<u64> = 5..=7 * 24 * 3_600;
 /// As long as an ID certificate is valid.
 pub const MAX_BORROW_DAYS: u64 = 365;
+/// A named user who has left must not block a license for longer than a yearly term.
+pub const MAX_HOLD_DAYS: u64 = 365;
+/// The entries of [`crate::License::sharing_products`]. A vendor has only a few versions in the field.
+pub const MAX_SHARING_PRODUCTS: usize = 16;
 pub const MAX_REPORT_DAYS: u64 = 365;
 /// Labels of one license, and bytes of one label. They fit on a line.
 pub const MAX_LABELS: usize = 16;

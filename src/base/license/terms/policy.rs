@@ -2,8 +2,8 @@
 //! here.
 
 use super::{
-    ENFORCE_AFTER, LEASE_SECONDS, MAX_ATTRIBUTE_BYTES, MAX_ATTRIBUTES, MAX_BORROW_DAYS, MAX_GRACE_DAYS, MAX_LABEL,
-    MAX_REPORT_DAYS, MAX_TOLERATED, Versions,
+    ENFORCE_AFTER, LEASE_SECONDS, MAX_ATTRIBUTE_BYTES, MAX_ATTRIBUTES, MAX_BORROW_DAYS, MAX_GRACE_DAYS, MAX_HOLD_DAYS,
+    MAX_LABEL, MAX_REPORT_DAYS, MAX_TOLERATED, Versions,
 };
 use crate::basics::{AUTHORIZATION_LIFE, Denial, Millis, Refusal, inputs, invalid, names};
 use schemars::JsonSchema;
@@ -30,6 +30,10 @@ pub struct Policy {
     /// The last release date of a version that may run, as `2030-12-31`.
     #[schemars(extend("format" = "date"))]
     pub maintenance_until: Option<String>,
+    /// See [`Self::is_counted_by_run`]. It is no value of [`CountedBy`], which release 0.7.0 could not read.
+    pub counts_runs: bool,
+    /// See [`Self::holding_time`]. 0: a license does not stay with its user.
+    pub hold_days: u64,
 }
 
 /// Product instances with the same device or user share a license: only the highest of their counts is in use.
@@ -109,6 +113,24 @@ impl Policy {
         self.borrow_days.unwrap_or(if self.lease_seconds == 0 { AUTHORIZATION_LIFE / Millis::DAY } else { 0 })
     }
 
+    /// Whether each run of a product holds its own seats, instead of sharing those of its state directory.
+    #[must_use]
+    pub fn is_counted_by_run(&self) -> bool {
+        self.counts_runs && self.lease_seconds > 0 && self.counted_by == CountedBy::Instance
+    }
+
+    /// For named users: the milliseconds for which a license stays with its user before an administrator can free it.
+    #[must_use]
+    pub fn holding_time(&self) -> Option<u64> {
+        (self.counted_by == CountedBy::User && self.hold_days > 0).then(|| self.hold_days.saturating_mul(Millis::DAY))
+    }
+
+    /// The value of `--counted-by`.
+    #[must_use]
+    pub fn counting(&self) -> &'static str {
+        if self.is_counted_by_run() { "run" } else { self.counted_by.as_str() }
+    }
+
     /// For how many milliseconds products may go on after a term has ended.
     #[must_use]
     pub fn grace(&self) -> u64 {
@@ -168,7 +190,9 @@ impl Policy {
             (*lease_seconds > 0).then(|| format!("lease: {lease_seconds} s")),
             (*copies != Copies::Warn).then(|| format!("copies: {copies}")),
             borrow_days.map(|days| format!("borrow: {days} days")),
-            (*counted_by != CountedBy::Instance).then(|| format!("counted by: {counted_by}")),
+            (*counted_by != CountedBy::Instance || self.is_counted_by_run())
+                .then(|| format!("counted by: {}", self.counting())),
+            self.holding_time().map(|_| format!("holding time: {} days", self.hold_days)),
             meter.as_ref().map(|meter| format!("meter: {meter}")),
             self.grace_days.map(|days| format!("grace: {days} days")),
             self.versions.as_ref().map(|range| format!("versions: {range}")),
@@ -189,6 +213,9 @@ impl Policy {
         }
         if self.longest_borrow() > MAX_BORROW_DAYS {
             return Err(invalid(format!("A license can be borrowed for at most {MAX_BORROW_DAYS} days.")));
+        }
+        if self.hold_days > MAX_HOLD_DAYS {
+            return Err(invalid(format!("A holding time has at most {MAX_HOLD_DAYS} days.")));
         }
         if self.grace_days > Some(MAX_GRACE_DAYS) {
             return Err(invalid(format!("A grace period has at most {MAX_GRACE_DAYS} days.")));

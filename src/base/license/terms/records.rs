@@ -64,6 +64,9 @@ pub struct License {
     pub shortfall_sent: Option<Shortfall>,
     /// Sorted. A term that has no entry is followed by the policy's grace period.
     pub ends: Vec<TermEnd>,
+    /// The products that have taken its seats for a whole state directory although it is counted by run. Each is a
+    /// product ID with its version, and has the last day (since the epoch) on which it did.
+    pub sharing_products: std::collections::BTreeMap<String, u64>,
 }
 
 /// The purchased terms of a license from central, for the default virtual account.

@@ -83,6 +83,12 @@ impl Token {
         }
     }
 
+    /// Whether runs can register with it. They spend no use, so a token for one product would work for any number.
+    #[must_use]
+    pub const fn admits_runs(&self) -> bool {
+        !self.ephemeral && self.max_uses != 1
+    }
+
     /// As in `Token 12 "build farm"`.
     #[must_use]
     pub fn name(&self) -> String {

@@ -37,10 +37,13 @@ impl Apply<'_> {
     /// gives back the licenses that it has received for another user or label.
     pub fn set_holder(&mut self, instance: &mut Instance, (user, label): (&str, &str), wanted: &[(LicenseId, u64)]) {
         let by = |license: LicenseId| self.state.license(license).map_or(CountedBy::Instance, |l| l.policy.counted_by);
-        let shared =
-            wanted.iter().map(|(license, _)| (*license, by(*license))).filter(|(_, by)| *by != CountedBy::Instance);
         let nobody = Holder::default();
         let old = instance.holder.as_deref().unwrap_or(&nobody);
+        let shared = wanted.iter().filter_map(|&(license, _)| match by(license) {
+            CountedBy::Instance if old.installation == 0 => None,
+            CountedBy::Instance => self.state.shared_by_installation(license),
+            by => Some((license, by)),
+        });
         let mut holder = Holder {
             user: if old.has_fixed_user { &old.user } else { user }.to_owned(),
             label: label.to_owned(),
@@ -49,6 +52,7 @@ impl Apply<'_> {
             job_host: self.host.clone().or_else(|| old.job_host.clone()),
             has_fixed_user: old.has_fixed_user,
             fixed_group: old.fixed_group,
+            installation: old.installation,
             ..Holder::default()
         };
         // What it gives back stays shared until then.

@@ -6,6 +6,7 @@ mod host;
 mod marks;
 mod register;
 mod revocation;
+mod runs;
 
 use super::{Instance, LAPSES_PER_APPLY, RevocationReason};
 use crate::alerts::{AlertKey, AlertKind};
@@ -159,7 +160,7 @@ impl Apply<'_> {
         self.change_account(account, |a| a.instances -= 1);
         match instance.ephemeral {
             // Jobs would push the certificates of devices out of the revocation list.
-            true => self.change_token(instance.token, |token| token.uses -= 1),
+            true => self.change_token(instance.token, |token| token.uses -= u64::from(token.ephemeral)),
             false => self.revoke(account, &instance.certificate, reason),
         }
         Some(instance)

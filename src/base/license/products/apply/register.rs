@@ -11,7 +11,7 @@ use crate::messages::{AlertValues, EventValues, NewAlert, Product, ProductUser};
 use crate::metering::Reporter;
 use crate::products::checks::check_devices;
 use crate::products::{
-    Device, IdCertificate, Instance, MAX_CLAIMS, MAX_INSTANCES, Readmitted, Registered, RevocationReason, Udi,
+    Device, Holder, IdCertificate, Instance, MAX_CLAIMS, MAX_INSTANCES, Readmitted, Registered, RevocationReason, Udi,
     check_certificate, check_udi, instance_name,
 };
 use crate::state::{Apply, Done, Outcome};
@@ -41,9 +41,8 @@ impl Apply<'_> {
         let (host_name, former_key) = (host_name.as_deref(), former_key.as_ref());
         let newcomer = Newcomer { udi, host_name, product_type, software_version, certificate, devices, former_key };
         newcomer.check()?;
-        let unknown = || refuse(Reason::TokenUnknown, "This registration token is not known here; create a new one.");
-        let token = self.state.token_by_hash(token_hash).ok_or_else(unknown)?;
-        let (token_id, va, export_controlled) = (token.id, token.va, token.export_controlled);
+        let token = self.known_token(token_hash)?;
+        let (token_id, va) = (token.id, token.va);
         // A job is known by its key alone, so it never meets another one, or a device.
         let job = token.ephemeral.then(|| Udi::new(udi.pid.clone(), job_serial(&certificate.key_hash)));
         let newcomer = job.as_ref().map_or(newcomer, |udi| Newcomer { udi, devices: &[], ..newcomer });
@@ -88,7 +87,7 @@ impl Apply<'_> {
         let (token, location) = (token.clone(), kept.and_then(|own| own.location.clone()));
         self.check_holders(account, &newcomer, &token, None)?;
         self.take_devices(account, &newcomer, None);
-        let registered = self.admit(va, account, token_id, export_controlled, &newcomer, location);
+        let registered = self.admit(account, Entry::of(&token), &newcomer, location);
         self.set_job_host(registered.instance, job_host);
         self.use_token(token_id, token.ephemeral || !comes_back);
         // Jobs are too many for events, and leave only sums.
@@ -140,7 +139,8 @@ impl Apply<'_> {
         check_certificate(certificate, self.now)?;
         self.check_room()?;
         // No token has the id 0.
-        let registered = self.admit(va, account, TokenId(0), false, &newcomer, None);
+        let entry = Entry { va, token: TokenId(0), export_controlled: false, holder: None, ephemeral: false };
+        let registered = self.admit(account, entry, &newcomer, None);
         self.state.readmitted.put(Readmitted { former: *former }, self.changes);
         let values = EventValues::InstanceReadmitted {
             product: newcomer.product(),
@@ -151,7 +151,12 @@ impl Apply<'_> {
         Ok(Outcome::Registered(registered))
     }
 
-    fn repeat(&mut self, instance: Instance) -> Outcome {
+    pub(super) fn known_token(&self, hash: &Digest32) -> Result<&Token, Refusal> {
+        let unknown = || refuse(Reason::TokenUnknown, "This registration token is not known here; create a new one.");
+        self.state.token_by_hash(hash).ok_or_else(unknown)
+    }
+
+    pub(super) fn repeat(&mut self, instance: Instance) -> Outcome {
         let registered = Registered {
             instance: instance.id,
             va: instance.va,
@@ -265,7 +270,7 @@ impl Apply<'_> {
         self.state.instances.put(new, self.changes);
     }
 
-    fn check_room(&self) -> Result<(), Refusal> {
+    pub(super) fn check_room(&self) -> Result<(), Refusal> {
         if self.state.instance_count() >= MAX_INSTANCES {
             let message = format!("There are already {MAX_INSTANCES} product instances, the maximum.");
             return Err(refuse(Reason::Limit, message));
@@ -274,12 +279,10 @@ impl Apply<'_> {
     }
 
     /// Creates an instance.
-    fn admit(
+    pub(super) fn admit(
         &mut self,
-        va: VirtualAccountId,
         account: AccountId,
-        token: TokenId,
-        export_controlled: bool,
+        Entry { va, token, export_controlled, holder, ephemeral }: Entry,
         newcomer: &Newcomer<'_>,
         location: Option<Arc<str>>,
     ) -> Registered {
@@ -304,8 +307,8 @@ impl Apply<'_> {
             export_controlled,
             devices: some_devices(newcomer.devices),
             location,
-            holder: self.state.token(token).and_then(Token::holder),
-            ephemeral: self.state.token(token).is_some_and(|token| token.ephemeral),
+            holder,
+            ephemeral,
             ..Instance::default()
         };
         if let Some((_, newest)) = self.state.instances.get_max() {
@@ -328,19 +331,35 @@ impl Registered {
     }
 }
 
-/// The data of a new product, and its certificate.
-#[derive(Clone, Copy)]
-struct Newcomer<'a> {
-    udi: &'a Udi,
-    host_name: Option<&'a str>,
-    product_type: &'a str,
-    software_version: &'a str,
-    certificate: &'a IdCertificate,
-    devices: &'a [Device],
-    former_key: Option<&'a Digest32>,
+/// What a new instance gets from its token, or a run from its product.
+pub(super) struct Entry {
+    pub va: VirtualAccountId,
+    pub token: TokenId,
+    pub export_controlled: bool,
+    pub holder: Option<Arc<Holder>>,
+    pub ephemeral: bool,
 }
 
-fn job_serial(key_hash: &Digest32) -> String {
+impl Entry {
+    pub fn of(token: &Token) -> Self {
+        let Token { va, id, export_controlled, ephemeral, .. } = *token;
+        Self { va, token: id, export_controlled, holder: token.holder(), ephemeral }
+    }
+}
+
+/// The data of a new product, and its certificate.
+#[derive(Clone, Copy)]
+pub(super) struct Newcomer<'a> {
+    pub udi: &'a Udi,
+    pub host_name: Option<&'a str>,
+    pub product_type: &'a str,
+    pub software_version: &'a str,
+    pub certificate: &'a IdCertificate,
+    pub devices: &'a [Device],
+    pub former_key: Option<&'a Digest32>,
+}
+
+pub(super) fn job_serial(key_hash: &Digest32) -> String {
     format!("job-{:016x}", key_hash.iter().take(8).fold(0, |number: u64, byte| number << 8 | u64::from(*byte)))
 }
 
@@ -350,7 +369,7 @@ fn some_devices(devices: &[Device]) -> Option<Arc<Vec<Device>>> {
 }
 
 impl Newcomer<'_> {
-    fn check(&self) -> Result<(), Refusal> {
+    pub fn check(&self) -> Result<(), Refusal> {
         check_udi(self.udi)?;
         self.host_name.iter().try_for_each(|h| inputs::text("host name", h, MAX_TEXT))?;
         inputs::text("product type", self.product_type, MAX_NAME)?;

@@ -59,9 +59,8 @@ impl Apply<'_> {
         }
         let mut instance = Instance::clone(instance);
         inputs::text("software version", &sender.software_version, MAX_NAME)?;
-        if !sender.release_date.is_empty() {
-            inputs::day("release date", &sender.release_date)?;
-        }
+        let dates = sender.releases.iter().map(|release| &release.release_date).chain([&sender.release_date]);
+        dates.filter(|date| !date.is_empty()).try_for_each(|date| inputs::day("release date", date))?;
         if !sender.software_version.is_empty() {
             instance.software_version = sender.software_version.as_str().into();
         }
@@ -116,6 +115,9 @@ impl Apply<'_> {
         separately: bool,
     ) -> Result<LastAnswer, Refusal> {
         let account = self.may_ask(instance)?;
+        if sender.run_lease > 0 && sender.borrow_days.is_some() {
+            self.settle_run(instance);
+        }
         check_borrower(instance, sender)?;
         let before = instance.usage.clone();
         let has_waited = self.state.waiter(instance.id).is_some();
@@ -154,12 +156,15 @@ impl Apply<'_> {
     ) -> LastAnswer {
         // What is taken back now must not look like a refusal of the last request.
         let last = instance.last_request.take();
-        let taken = self.take_back(instance, &sender.release_date);
+        let taken = self.take_back(instance, sender);
         instance.last_request = last;
         refused.retain(|known| taken.iter().all(|taken| taken.tag != known.tag));
         refused.extend(taken);
         self.note_refused(instance, account, &refused);
         self.lease_seats(instance, sender);
+        if !instance.ephemeral && sender.run_lease == 0 {
+            self.note_shared_runs(instance);
+        }
         self.date_claims(instance);
         instance.away_until = instance.borrowed().max().unwrap_or_default();
         instance.last_contact = self.now;

@@ -9,7 +9,7 @@ use crate::history::{Severity, Subject};
 use crate::messages::{EventValues, LicenseCount, RuleText, Text};
 use crate::products::{Counts, Instance, LastAnswer, LastRequest, Sender};
 use crate::queue::Admission;
-use crate::seats::{AWAITED, borrowed_days, still_held};
+use crate::seats::{AWAITED, borrowed_days, lease_of, still_held};
 use crate::state::{Apply, overridable};
 use crate::terms::{CountedBy, License};
 use smallvec::SmallVec;
@@ -167,7 +167,7 @@ impl Apply<'_> {
         admission: &Admission,
     ) -> Option<(u64, Denial)> {
         let (id, before) = (license.id, instance.count(license.id));
-        if let Some(reason) = self.barred(instance, license, &sender.release_date) {
+        if let Some(reason) = self.barred(instance, license, sender) {
             return Some((0, reason));
         }
         if borrowed_days(license, sender) == Some(0) {
@@ -226,13 +226,17 @@ impl Apply<'_> {
     }
 
     /// Why an instance may have none of a license.
-    pub fn barred(&self, instance: &Instance, license: &License, release_date: &str) -> Option<Denial> {
+    pub fn barred(&self, instance: &Instance, license: &License, sender: &Sender) -> Option<Denial> {
         let by_term = || {
             let denial = self.state.denial_by_term(instance.va, license)?;
             (self.enforces || self.state.stops_every_product(license)).then_some(denial)
         };
+        if instance.ephemeral && lease_of(instance, license, sender) == 0 {
+            return Some(Denial::NotASeat);
+        }
+        let (version, release_date) = sender.release_for(instance, &license.tag);
         let is_undated = release_date.is_empty() && license.policy.requires_release_date();
-        instance.barred(license, release_date).or(is_undated.then_some(Denial::ReleaseDateMissing)).or_else(by_term)
+        license.policy.bars(version, release_date).or(is_undated.then_some(Denial::ReleaseDateMissing)).or_else(by_term)
     }
 
     /// Records refused licenses as an event. If the product asks for the same ones again, there is no new event.
@@ -282,13 +286,5 @@ impl Apply<'_> {
     fn allowed(&self, instance: &Instance, license: &License, free: u64, needed: u64, admission: &Admission) -> u64 {
         let is_ample = admission.kept.is_empty() && needed + self.state.most_reserved(instance, license.id) <= free;
         if is_ample { free } else { self.state.unreserved(instance, license, free) }
-    }
-}
-
-impl Instance {
-    /// Why it may have none of a license.
-    pub(crate) fn barred(&self, license: &License, release_date: &str) -> Option<Denial> {
-        let lasting = (self.ephemeral && license.policy.lease_seconds == 0).then_some(Denial::NotASeat);
-        lasting.or_else(|| license.policy.bars(&self.software_version, release_date))
     }
 }

@@ -3,7 +3,7 @@
 use crate::basics::{Cause, Denial, InstanceId, LicenseId, MARKS_PER_APPLY, Millis, RefusedLicense};
 use crate::demand::HoldEnding;
 use crate::messages::SeatEnding;
-use crate::products::{Instance, LastAnswer, LastRequest};
+use crate::products::{Instance, LastAnswer, LastRequest, Sender};
 use crate::seats::{Claim, Seat};
 use crate::state::Apply;
 use crate::terms::License;
@@ -37,12 +37,12 @@ impl Apply<'_> {
     }
 
     /// Lowers the counts of an instance to what it may still have. Seats end in [`Self::end_newest_seats`].
-    pub fn take_back(&mut self, instance: &mut Instance, release_date: &str) -> Vec<RefusedLicense> {
+    pub fn take_back(&mut self, instance: &mut Instance, sender: &Sender) -> Vec<RefusedLicense> {
         self.rank(instance);
         let mut refused = Vec::new();
         for &(id, count) in instance.usage.clone().iter() {
             let Some(license) = self.state.license(id) else { continue };
-            let (kept, reason) = match (self.barred(instance, license, release_date), instance.claim(id)) {
+            let (kept, reason) = match (self.barred(instance, license, sender), instance.claim(id)) {
                 (Some(reason), _) => (0, reason),
                 (None, Some(claim)) if !instance.leases(id) => {
                     (self.state.keeps(instance.va, license, count, claim.rank), self.grace_over(license))

@@ -20,6 +20,15 @@ pub(crate) fn still_held(license: &License, sender: &Sender) -> u64 {
     sender.seats.iter().flatten().find(|(tag, _)| *tag == license.tag).map_or(0, |(_, count)| *count)
 }
 
+/// The lease with which an instance holds a license. A run vanishes with its seats, so its other licenses have their
+/// lease, too.
+pub(crate) const fn lease_of(instance: &Instance, license: &License, sender: &Sender) -> u64 {
+    match license.policy.lease_seconds {
+        0 if instance.ephemeral => sender.run_lease,
+        lease => lease,
+    }
+}
+
 impl Apply<'_> {
     /// How many seats a product can have, even if more are free, and why.
     pub fn seat_limit(&self, license: &License, sender: &Sender) -> Option<(u64, Denial)> {
@@ -40,7 +49,7 @@ impl Apply<'_> {
             if let Some(borrowed) = self.borrowed(instance, license, sender) {
                 return Some(borrowed);
             }
-            let lease_seconds = Some(license.policy.lease_seconds).filter(|lease| *lease > 0)?;
+            let lease_seconds = Some(lease_of(instance, license, sender)).filter(|lease| *lease > 0)?;
             let known = instance.seat(license.id).copied();
             let Some(named) = &sender.seats else { return known };
             let unconfirmed = known.is_none() && self.state.instance(instance.id)?.count(license.id) > 0;
