@@ -84,6 +84,7 @@ fn authorized(instance: usize, request: &RequestPayload, now: Millis) -> Result<
         valid_until: None,
     });
     Ok(AnswerBody::Authorized(AuthorizedAnswer {
+        by_run: Vec::new(),
         instance: instance.to_string().into(),
         number: request.number.context("the request has no number")?,
         account: ACCOUNT.into(),

@@ -175,6 +175,18 @@ pub struct RequestPayload {
     /// The product waits in the queue if too few seats are free.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub wait: Option<bool>,
+    /// The tags that a checkout needs. It can become a run of its own if one of them is counted by run.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub run_licenses: Option<Vec<String>>,
+    /// Only this run uses the instance.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub alone: Option<bool>,
+    /// Replaces the token of a run.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub run_of: Option<RunOfMember>,
+    /// By tag, the versions of other processes than the one that `software_version` names.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub releases: Option<BTreeMap<String, ReleaseMember>>,
     /// The members that the reader has ignored.
     #[serde(skip)]
     pub ignored: Vec<String>,
@@ -196,6 +208,21 @@ pub struct FormerKeyMember {
     pub jwk: Jwk,
     /// Signature over the DER of the `csr`, in base64url.
     pub signature: String,
+}
+
+/// The registered product of a run, with proof of its key.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RunOfMember {
+    pub instance: String,
+    pub key: FormerKeyMember,
+}
+
+/// A version of a product.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ReleaseMember {
+    pub software_version: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub release_date: Option<String>,
 }
 
 /// The requested count of one license.
@@ -362,6 +389,9 @@ pub struct AuthorizedAnswer<'a> {
     /// The product waits in the queue, at this place.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub place: Option<u64>,
+    /// The requested tags that are counted by run.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub by_run: Vec<String>,
 }
 
 /// A requested count that was not granted. The product keeps what `licenses` has.

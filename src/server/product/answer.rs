@@ -2,16 +2,16 @@
 
 use super::Code;
 use super::keyring::AccountSigner;
-use super::service::internal;
+use super::service::{account_of, internal};
 use agent::message::{
     Answer, AnswerBody, AuthorizationStatus, AuthorizedAnswer, ComplianceStatus, LicenseAnswer, PARTS, PROOF,
     RefusedAnswer, RefusedLicense, RequestPayload,
 };
 use agent::renewal::SeatKey;
-use agent::{Directory, TlsCaUpdate};
+use agent::{Directory, TlsCaUpdate, maintenance_text};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as B64;
-use license::{Authorization, Denial, Digest32, License, Millis, Outcome, Reason, Refusal, State};
+use license::{Authorization, Denial, Digest32, Instance, License, Millis, Outcome, Reason, Refusal, Sender, State};
 use net::Problem;
 use pki::sha256;
 
@@ -160,14 +160,37 @@ impl<'a> Attributed<'a> {
     }
 }
 
+/// The release dates in a request. The state does not keep them.
+pub(super) struct ReleaseDates(Sender);
+
+impl ReleaseDates {
+    pub(super) fn of(sender: &Sender) -> Self {
+        Self(Sender {
+            release_date: sender.release_date.clone(),
+            releases: sender.releases.clone(),
+            ..Sender::default()
+        })
+    }
+
+    /// The text of a denial because the maintenance has ended, with both dates.
+    fn maintenance_text(&self, state: &State, instance: &Instance, denied: &license::RefusedLicense) -> Option<String> {
+        let (_, released) = self.0.release_for(instance, &denied.tag);
+        // A repeated request can have another date than the one that was denied.
+        let license = state.license_by_tag(account_of(state, instance.va)?.id, &denied.tag)?;
+        let last_day = license.policy.maintenance_until.as_deref().filter(|last_day| *last_day < released)?;
+        (denied.reason == Denial::MaintenanceEnded).then(|| maintenance_text(&denied.tag, released, last_day))
+    }
+}
+
 pub(super) fn authorized<'a>(
     instance: &'a str,
     number: u64,
     authorization: &'a Authorization,
     (account, virtual_account): (&'a str, &'a str),
     seat_key: Option<SeatKey>,
+    dates: &ReleaseDates,
     state: &State,
-) -> AnswerBody<'a> {
+) -> AuthorizedAnswer<'a> {
     let licenses = authorization.licenses.iter().map(|l| LicenseAnswer {
         tag: l.tag.as_str().into(),
         name: l.name.as_str().into(),
@@ -181,7 +204,8 @@ pub(super) fn authorized<'a>(
     });
     let known = state.instance(authorization.instance);
     let detail = |denied: &license::RefusedLicense| {
-        known.map_or_else(|| denied.to_string(), |known| state.denial_text(known, denied))
+        let Some(known) = known else { return denied.to_string() };
+        dates.maintenance_text(state, known, denied).unwrap_or_else(|| state.denial_text(known, denied))
     };
     let refused = authorization.refused.iter().map(|refused| RefusedLicense {
         tag: refused.tag.clone(),
@@ -203,7 +227,7 @@ pub(super) fn authorized<'a>(
         (false, true) => AuthorizationStatus::Authorized,
         (false, false) => AuthorizationStatus::OutOfCompliance,
     };
-    AnswerBody::Authorized(AuthorizedAnswer {
+    AuthorizedAnswer {
         instance: instance.into(),
         number,
         account: account.into(),
@@ -219,5 +243,6 @@ pub(super) fn authorized<'a>(
         link: authorization.link.map(|link| link.to_string()),
         place: if state.waits_separately(authorization.instance) { places.min() } else { places.max() },
         seat_key: seat_key.map(|key| B64.encode(key.0)),
-    })
+        by_run: Vec::new(),
+    }
 }

@@ -1,6 +1,6 @@
 //! The request for licenses that a job's registration carries. Both take one commit and one response.
 
-use super::answer::{Attributed, Signed};
+use super::answer::{Attributed, ReleaseDates, Signed};
 use super::request::{self, Asked, Extensions, Numbered};
 use super::service::{Circumstances, Service};
 use agent::message::RequestPayload;
@@ -29,7 +29,8 @@ impl Service {
         let (mut payload, Extensions { separately, enforce, host, machine, .. }) =
             request::carried(registration, bytes).ok()?;
         let ignored = std::mem::take(&mut payload.ignored);
-        let Ok(Numbered { number, digest, asked: Asked::Authorize(usage), sender }) = request::numbered(payload) else {
+        let Ok(Numbered { number, digest, asked: Asked::Authorize(usage), sender, run }) = request::numbered(payload)
+        else {
             return None;
         };
         registration.ignored.retain(|name| name != FIELD);
@@ -41,10 +42,12 @@ impl Service {
             InstanceAction::Authorize { usage }
         };
         let address = Some(source.to_canonical().to_string());
-        let sender = Sender { address, host, machine, enforces: enforce, ..sender };
+        let sender =
+            Sender { address, host, machine, enforces: enforce, run_lease: run.lease(&state, account), ..sender };
         let before = state.account(account).map(|account| account.sync.last_response);
         // A new instance has no copies yet.
-        let circumstances = Circumstances { number, asker: None, enforces: enforce, before };
+        let circumstances =
+            Circumstances { number, asker: None, enforces: enforce, before, run, dates: ReleaseDates::of(&sender) };
         Some((FirstRequest { number, digest, action, sender }, circumstances))
     }
 

@@ -27,6 +27,7 @@ mod registration;
 mod rejections;
 mod reports;
 mod request;
+mod runs;
 mod service;
 mod sightings;
 mod stranded;

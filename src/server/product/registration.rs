@@ -6,17 +6,19 @@ use super::crl::crl_url;
 use super::devices::respell_registration;
 use super::keyring::signing_account;
 use super::request::{self, Envelope};
-use super::service::{Service, account_of, internal, learns_addresses, names, too_many};
+use super::runs::installation;
+use super::service::{Circumstances, Service, account_of, internal, learns_addresses, names, too_many};
 use super::{Code, binding, token_hash};
 use agent::message::{AnswerBody, RegisteredAnswer, RequestPayload, RequestType};
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
-use license::{Account, Command, Digest32, Instance, Outcome, Reason, State, TokenBinding};
+use license::{Account, Command, Digest32, Instance, InstanceId, Outcome, Reason, RunOrigin, State, TokenBinding};
 use net::Problem;
 use pki::ca::{certificate_key, uris};
 use pki::jws::PublicKey;
 use std::net::IpAddr;
 use std::time::Instant;
+use tokio::sync::SemaphorePermit;
 
 /// How many registrations are handled at the same time. Each one needs two signature checks and two signatures. With
 /// more, they would only wait for each other, and delay authorizations.
@@ -41,6 +43,9 @@ impl Service {
             (RequestType::Report, _) => return self.report(envelope, &payload, &bytes, source).await,
             (RequestType::Time, _) => return self.tell_time(&payload, &bytes).map_err(|p| self.charge(source, p)),
             (_, Some(token)) if payload.certificate.is_none() => token_hash(token),
+            (_, None) if payload.run_of.is_some() => {
+                return self.register_run_of_product(envelope, payload, &bytes, source, arrival).await;
+            }
             _ => return self.readmit(envelope, payload, source).await,
         };
         let (account, signer) = {
@@ -48,7 +53,7 @@ impl Service {
             let account = account_with(&state, &token_hash).map_err(|p| self.charge(source, p))?;
             (account.id, self.signer(account)?)
         };
-        let Ok(_place) = self.registrations.try_acquire() else { return Err(no_place()) };
+        let _place = self.registration_place()?;
         envelope.verify().map_err(|p| self.charge(source, p))?;
         let known = known_addresses(&mut payload, &bytes);
         let first_request = self.first_request(&mut payload, &bytes, account, source);
@@ -58,9 +63,9 @@ impl Service {
         }
         let learns = learns_addresses(&payload);
         let lasting = self.context.ledger.state().token_by_hash(&token_hash).is_some_and(|token| !token.ephemeral);
-        if lasting && payload.ephemeral == Some(true) {
-            let detail = "this token is not for jobs; create one with `licraft token create --ephemeral`";
-            return ask.refuse(Code::Refused(Reason::Invalid), detail, None);
+        let is_run = lasting && payload.ephemeral == Some(true);
+        if is_run && let Err(problem) = self.check_run(&payload, account) {
+            return ask.refuse_problem(&problem);
         }
         let registration = match request::registration(payload, &envelope.key) {
             Ok(registration) => respell_registration(&self.context.ledger.state(), account, registration),
@@ -68,33 +73,50 @@ impl Service {
         };
         let product = registration.host_name.clone().unwrap_or_else(|| registration.udi.pid.to_string());
         let (request, circumstances) = first_request.unzip();
-        let command = Command::Register {
-            token_hash,
-            udi: registration.udi,
-            host_name: registration.host_name,
-            product_type: registration.product_type,
-            software_version: registration.software_version,
-            certificate: self.new_certificate(envelope.key.hash()),
-            devices: registration.devices,
-            former_key: registration.former_key,
-            first_request: request.map(Box::new),
+        let command = if is_run {
+            let origin = RunOrigin::Token { hash: token_hash, installation: installation(&bytes) };
+            self.run_command(origin, registration, request, &envelope.key)
+        } else {
+            Command::Register {
+                token_hash,
+                udi: registration.udi,
+                host_name: registration.host_name,
+                product_type: registration.product_type,
+                software_version: registration.software_version,
+                certificate: self.new_certificate(envelope.key.hash()),
+                devices: registration.devices,
+                former_key: registration.former_key,
+                first_request: request.map(Box::new),
+            }
         };
         let outcome = self.register(&token_hash, command).await?;
         self.note_rejection(&outcome, &token_hash, &product, source).await;
-        let instance = match &outcome {
-            Outcome::Registered(registered) => Some(registered.instance),
-            Outcome::Authorized(authorization) => Some(authorization.instance),
-            _ => None,
-        };
-        if let Some(instance) = instance {
+        if let Some(instance) = instance_in(&outcome) {
             self.note_arrival(instance, learns, arrival);
             self.note_job(instance, &known, arrival);
         }
+        self.respond_to_registration(ask, outcome, circumstances, &envelope.key).await
+    }
+
+    pub(super) fn registration_place(&self) -> Result<SemaphorePermit<'_>, Problem> {
+        self.registrations.try_acquire().map_err(|_| {
+            let detail = "the server is busy with registrations; this one is valid, repeat it later";
+            Problem::new(Code::TooManyRequests, detail).retry_after(REGISTRATION_RETRY_MS)
+        })
+    }
+
+    pub(super) async fn respond_to_registration(
+        &self,
+        ask: Attributed<'_>,
+        outcome: Outcome,
+        circumstances: Option<Circumstances>,
+        key: &PublicKey,
+    ) -> Result<Signed, Problem> {
         match (outcome, circumstances) {
             (Outcome::Authorized(authorization), Some(circumstances)) => {
-                self.registered_and_authorized(ask, authorization, circumstances, &envelope.key).await
+                self.registered_and_authorized(ask, authorization, circumstances, key).await
             }
-            (outcome, _) => self.registered(&ask, outcome, &envelope.key),
+            (outcome, _) => self.registered(&ask, outcome, key),
         }
     }
 
@@ -140,7 +162,7 @@ impl Service {
     /// which this server was restored.
     async fn readmit(&self, envelope: &Envelope, payload: RequestPayload, source: IpAddr) -> Result<Signed, Problem> {
         let old = request::certificate(&payload).map_err(|p| self.charge(source, p))?;
-        let Ok(_place) = self.registrations.try_acquire() else { return Err(no_place()) };
+        let _place = self.registration_place()?;
         // This request has not proved anything yet, so it uses an attempt of its source before its signatures are
         // checked. A valid request gets the attempt back, because many products of a site may share one address.
         self.limiter.take(source, Instant::now()).map_err(|wait| too_many(source, wait, ""))?;
@@ -192,7 +214,11 @@ fn account_with<'a>(state: &'a State, token_hash: &Digest32) -> Result<&'a Accou
     account.ok_or_else(|| Problem::new(Code::Refused(Reason::TokenUnknown), detail))
 }
 
-fn no_place() -> Problem {
-    let detail = "the server is busy with registrations; this one is valid, repeat it later";
-    Problem::new(Code::TooManyRequests, detail).retry_after(REGISTRATION_RETRY_MS)
+/// The instance that a registration has created or found.
+pub(super) const fn instance_in(outcome: &Outcome) -> Option<InstanceId> {
+    match outcome {
+        Outcome::Registered(registered) => Some(registered.instance),
+        Outcome::Authorized(authorization) => Some(authorization.instance),
+        _ => None,
+    }
 }

@@ -1,13 +1,14 @@
 //! Parses and checks requests, without side effects.
 
 use super::Code;
+use super::runs::Run;
 use agent::message::{
-    CHAIN, DeviceMember, FormerKeyMember, LicenseCount, NONCE_LEN, PROTOCOL, REQUEST_TYP, RequestPayload, RequestType,
-    SEATS, UsageRecord, not_understood,
+    CHAIN, DeviceMember, FormerKeyMember, LicenseCount, NONCE_LEN, PROTOCOL, REQUEST_TYP, ReleaseMember,
+    RequestPayload, RequestType, SEATS, UsageRecord, not_understood,
 };
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
-use license::{Device, Digest32, Link, MAX_LICENSES_PER_INSTANCE, Millis, Sender, Udi};
+use license::{Device, Digest32, Link, MAX_LICENSES_PER_INSTANCE, Millis, Release, Sender, Udi};
 use net::Problem;
 use pki::ca::csr_public_key;
 use pki::jws::{Header, Jws, PublicKey};
@@ -81,6 +82,8 @@ pub(super) struct Registration {
     pub software_version: String,
     pub devices: Vec<Device>,
     pub former_key: Option<Digest32>,
+    /// The proven key of the product whose run registers.
+    pub product_key: Option<Digest32>,
 }
 
 /// The content of a numbered request.
@@ -91,6 +94,7 @@ pub struct Numbered {
     pub digest: Digest32,
     pub asked: Asked,
     pub sender: Sender,
+    pub run: Run,
 }
 
 #[derive(Debug, PartialEq, Eq)]
@@ -191,6 +195,7 @@ pub(super) fn carried(registration: &RequestPayload, bytes: &[u8]) -> Result<(Re
         ("nonce", registration.nonce.as_str().into()),
         ("time", registration.time.into()),
         ("can", registration.can.as_slice().into()),
+        ("run_licenses", registration.run_licenses.clone().into()),
     ];
     authorize.extend(common.map(|(name, value)| (name.to_owned(), value)));
     let bytes = serde_json::Value::Object(authorize).to_string().into_bytes();
@@ -210,9 +215,9 @@ fn ignore_foreign(payload: &mut RequestPayload) {
         )+};
     }
     only!(Register | Report => token, udi, host_name, product_type);
-    only!(Register => certificate, devices, former_key, ephemeral);
-    only!(Register | Authorize | RenewAuthorization => software_version);
-    only!(Authorize | RenewAuthorization => release_date);
+    only!(Register => certificate, devices, former_key, ephemeral, run_of);
+    only!(Register | Authorize | RenewAuthorization => software_version, run_licenses);
+    only!(Authorize | RenewAuthorization => release_date, releases, alone);
     only!(Report => records);
     only!(Time => token_hash);
     only!(Register | RenewId => csr);
@@ -249,7 +254,8 @@ pub(super) fn registration(payload: RequestPayload, key: &PublicKey) -> Result<R
         return Err(Problem::new(Code::WrongKey, detail));
     }
     let udi = need(kind, "udi", payload.udi)?;
-    let former_key = payload.former_key.map(|former| proven(&former, &csr)).transpose()?;
+    let former_key = payload.former_key.map(|former| proven("former_key", &former, &csr)).transpose()?;
+    let product_key = payload.run_of.map(|product| proven("run_of", &product.key, &csr)).transpose()?;
     Ok(Registration {
         udi: Udi::new(udi.pid, udi.sn),
         host_name: payload.host_name,
@@ -257,12 +263,13 @@ pub(super) fn registration(payload: RequestPayload, key: &PublicKey) -> Result<R
         software_version: need(kind, "software_version", payload.software_version)?,
         devices: payload.devices.into_iter().flatten().map(device).collect(),
         former_key,
+        product_key,
     })
 }
 
-/// Checks that the former key has also signed the CSR, and returns its hash.
-fn proven(former: &FormerKeyMember, csr: &[u8]) -> Result<Digest32, Problem> {
-    let wrong = |why: &dyn std::fmt::Display| malformed(format!("former_key is no proof of that key: {why}"));
+/// Checks that the key in this `field` has also signed the CSR, and returns its hash.
+fn proven(field: &str, former: &FormerKeyMember, csr: &[u8]) -> Result<Digest32, Problem> {
+    let wrong = |why: &dyn std::fmt::Display| malformed(format!("{field} is no proof of that key: {why}"));
     let signature = URL_SAFE_NO_PAD.decode(&former.signature).map_err(|e| wrong(&e))?;
     let key = PublicKey::from_jwk(&former.jwk).map_err(|e| wrong(&e))?;
     key.verify(csr, &signature).map_err(|e| wrong(&e))?;
@@ -306,13 +313,19 @@ pub fn numbered(mut payload: RequestPayload) -> Result<Numbered, Problem> {
         software_version: payload.software_version.unwrap_or_default(),
         release_date: payload.release_date.unwrap_or_default(),
         waits: payload.wait.unwrap_or_default(),
+        releases: payload.releases.into_iter().flatten().take(MAX_LICENSES_PER_INSTANCE).map(release).collect(),
         ..Sender::default()
     };
     let digest = match (sender.borrow_days, sender.user.as_str(), sender.label.as_str()) {
         (None, "", "") => asked.digest(),
         more => sha256(serde_json::json!([asked.digest(), more]).to_string().as_bytes()),
     };
-    Ok(Numbered { number, digest, asked, sender })
+    let run = Run::new(payload.run_licenses, payload.alone == Some(true));
+    Ok(Numbered { number, digest, asked, sender, run })
+}
+
+fn release((tag, release): (String, ReleaseMember)) -> Release {
+    Release { tag, software_version: release.software_version, release_date: release.release_date.unwrap_or_default() }
 }
 
 /// Parses a report. `bytes` are its payload.

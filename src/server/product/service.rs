@@ -1,7 +1,7 @@
 //! Carries out the requests of products: checks them, commits one command, and signs the answer.
 
 use super::addresses::Arrival;
-use super::answer::{Attributed, Signed, authorized};
+use super::answer::{Attributed, ReleaseDates, Signed, authorized};
 use super::context::{Endpoint, ProductContext, Serving};
 use super::copies::{Asker, refusing, withhold};
 use super::crl::{RevocationLists, crl_url};
@@ -11,6 +11,7 @@ use super::in_flight::InFlight;
 use super::keyring::{AccountSigner, Keyring};
 use super::registration::MAX_REGISTRATIONS_AT_ONCE;
 use super::request::{self, Asked, Envelope, Numbered};
+use super::runs::Run;
 use super::{Code, ID_CERTIFICATE_DAYS, Leases, MAX_CLOCK_SKEW_MS};
 use agent::Directory;
 use agent::message::{
@@ -62,6 +63,8 @@ pub(super) struct Circumstances {
     pub enforces: bool,
     /// See [`synchronized`].
     pub before: Option<Digest32>,
+    pub run: Run,
+    pub dates: ReleaseDates,
 }
 
 impl Service {
@@ -272,13 +275,19 @@ impl Service {
         request::Extensions { separately, enforce: enforces, host, machine, end_borrowing }: request::Extensions,
         address: Option<IpAddr>,
     ) -> Result<Signed, Problem> {
-        let Numbered { number, digest, asked, mut sender } = request;
+        let Numbered { number, digest, mut asked, mut sender, run } = request;
+        let dates = ReleaseDates::of(&sender);
         let (asker, may_free, sender, before) = {
             let state = self.context.ledger.state();
             let known = state.instance(id);
             if let (Some(instance), Some(device)) = (known, sender.device.as_deref_mut()) {
                 respell_sender(instance, device);
             }
+            if let (Some(instance), Asked::Authorize(usage)) = (known, &mut asked) {
+                run.leave_to_run(&state, instance, usage);
+            }
+            let account = known.and_then(|known| account_of(&state, known.va));
+            sender.run_lease = account.map_or(0, |account| run.lease(&state, account.id));
             let asker = known.and_then(|known| Asker::of(number, &sender, known));
             let may_free = known.is_some_and(|known| state.renews(known));
             (asker, may_free, for_the_log(sender, known), known.and_then(|known| synchronized(&state, known)))
@@ -308,7 +317,7 @@ impl Service {
         }
         match (outcome, key) {
             (Outcome::Authorized(authorization), None) => {
-                self.authorized(ask, authorization, Circumstances { number, asker, enforces, before }).await
+                self.authorized(ask, authorization, Circumstances { number, asker, enforces, before, run, dates }).await
             }
             (Outcome::CertificateRenewed { .. }, Some(key)) => {
                 let state = self.context.ledger.state();
@@ -340,7 +349,7 @@ impl Service {
         &self,
         ask: &Attributed<'_>,
         mut authorization: Authorization,
-        Circumstances { number, asker, enforces, before }: Circumstances,
+        Circumstances { number, asker, enforces, before, run, dates }: Circumstances,
     ) -> Result<Signed, Problem> {
         let id = authorization.instance;
         let instance = id.to_string();
@@ -372,8 +381,10 @@ impl Service {
         }
         let proven = if ask.wants_proofs { known } else { None };
         let used = proven.into_iter().flat_map(|known| known.usage.iter());
-        let body = authorized(&instance, number, &authorization, names, key, &state);
-        ask.answer(refusing(body, withheld))?.with_proofs(used.filter_map(|(license, _)| state.license(*license)))
+        let mut response = authorized(&instance, number, &authorization, names, key, &dates, &state);
+        response.by_run = run.counted_by_run(&state, &authorization);
+        ask.answer(refusing(AnswerBody::Authorized(response), withheld))?
+            .with_proofs(used.filter_map(|(license, _)| state.license(*license)))
     }
 
     /// Answers a product that was deregistered, removed or replaced. The request names the answer signer that the
