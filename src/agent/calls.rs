@@ -62,7 +62,10 @@ impl Core {
         let job = match call {
             Call::Maintain => return self.maintain(),
             Call::Measure { .. } if self.record.job.is_some() => {
-                return Err(AgentError::invalid("a job cannot measure", "it has no folder for the records"));
+                return Err(AgentError::invalid(
+                    "a job or run cannot measure",
+                    "it has no directory for the records; open an agent for them",
+                ));
             }
             Call::Measure { tag, amount, seconds } => return self.measure(tag, amount, seconds),
             Call::Import(file) => return self.import(&file),

@@ -1,6 +1,7 @@
 //! Combines the claims of the processes that share a state into the one request of their product.
 //! `src/sdk/processes.md` has the rules.
 
+use crate::message::ReleaseMember;
 use crate::record::Record;
 use crate::{Call, Core, LicenseCount, Now};
 use serde::{Deserialize, Serialize};
@@ -17,6 +18,9 @@ pub struct Claim {
     /// The uptime since which it is idle. [`Core::claim`] adds that of this process, which outlasts its requests.
     #[serde(default)]
     pub(super) idle_since: Option<u64>,
+    /// The version of the process. Only [`Core::claim`] sets it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) release: Option<ReleaseMember>,
     /// The seats that were taken out of `licenses` because they were idle or freed.
     #[serde(skip)]
     pub(super) reclaimed: Vec<LicenseCount>,
@@ -102,6 +106,10 @@ impl Claim {
         self.waits_until = None;
         self.reclaimed.retain(|earlier| earlier.tag != seats.tag);
         self.reclaimed.push(seats);
+    }
+
+    pub(super) fn names(&self, tag: &str) -> bool {
+        self.licenses.get(tag) > 0
     }
 
     fn is_implicit(&self) -> bool {
@@ -255,7 +263,8 @@ impl Core {
     pub fn claim(&self) -> Claim {
         let own = &self.record.claims.own;
         let can_be_idle = own.kind == ClaimKind::Requested && own.waits_until.is_none();
-        Claim { idle_since: if can_be_idle { self.idle_since } else { None }, ..own.clone() }
+        let idle_since = if can_be_idle { self.idle_since } else { None };
+        Claim { idle_since, release: self.record.claimed_release(), ..own.clone() }
     }
 
     /// Takes the claims of the other live processes.

@@ -27,6 +27,7 @@ pub struct LocalIdentity {
     pub token: Option<String>,
     /// The process is a checkout, or `licraft agent run`.
     pub is_checkout: bool,
+    pub run: crate::RunSetup,
     /// The user is empty only because the list of settings had none.
     pub(crate) user_is_omitted: bool,
 }
@@ -75,11 +76,14 @@ impl Record {
         if self.label_is_default { "" } else { &self.label }
     }
 
-    fn may_have_borrowed(&self) -> bool {
+    /// Whether a request to borrow is open.
+    pub(super) fn is_borrowing(&self) -> bool {
         let open = self.pending.as_ref().map(|pending| &pending.wanted);
-        !self.borrowed().is_empty()
-            || matches!(open, Some(Wanted::Authorize { borrow_days: Some(_), .. }))
-            || self.written.iter().any(|file| !file.is_report())
+        matches!(open, Some(Wanted::Authorize { borrow_days: Some(_), .. }))
+    }
+
+    fn may_have_borrowed(&self) -> bool {
+        !self.borrowed().is_empty() || self.is_borrowing() || self.written.iter().any(|file| !file.is_report())
     }
 
     /// The name of the machine never replaces a host name that was configured for the directory.

@@ -1,4 +1,5 @@
-//! Seats that `licraft agent run` hands down to the processes of its job. `src/sdk/processes.md` has the format.
+//! Seats that `licraft agent run` hands down to the processes of its job, and a run to its nested checkouts.
+//! `src/sdk/processes.md` has the format.
 
 use crate::message::{AnswerBody, SignedAnswer};
 use crate::record::{Authorization, Record};
@@ -56,20 +57,23 @@ pub(super) struct OuterJob {
 }
 
 impl Core {
-    /// The content of a file that hands the seats down. It is empty without seats.
+    /// The content of a file that hands the seats down. It is empty without seats. Without a `keeper`, it is for the
+    /// nested checkouts of this process, which may also use borrowed licenses.
     #[doc(hidden)]
-    pub fn seat_file(&self, keeper: Keeper, now: Now) -> Result<Vec<u8>, AgentError> {
+    pub fn seat_file(&self, keeper: Option<Keeper>, now: Now) -> Result<Vec<u8>, AgentError> {
         let record = &self.record;
+        let borrowed = if keeper.is_none() { record.borrowed() } else { Vec::new() };
+        let start = record.lease_start.or((!borrowed.is_empty()).then_some(now));
         let signed = record.authorization.as_ref().and_then(|last| last.signed.as_ref());
-        let Some((signed, start)) = signed.zip(record.lease_start) else { return Ok(Vec::new()) };
+        let Some((signed, start)) = signed.zip(start) else { return Ok(Vec::new()) };
         let file = SeatFile {
             answer: signed.answer.clone(),
             chain: signed.chain.clone(),
-            seats: record.seats(now),
+            seats: [record.seats(now), borrowed].concat(),
             boot: start.boot,
             lease_start: start.uptime,
             time: record.time.at(now).saturating_sub(now.uptime.saturating_sub(start.uptime)),
-            keeper: Some(keeper),
+            keeper,
             identity: Some(JobIdentity {
                 user: record.user.clone(),
                 label: record.label.clone(),
@@ -102,7 +106,7 @@ impl Core {
         let instance = authorized.instance.to_string();
         let signed = Signed { answer: file.answer, chain: file.chain, came_back_as: None, genuine };
         let mut authorization = Authorization { signed: Some(signed.into()), ..authorized.into() };
-        authorization.licenses.retain(|license| license.lease_seconds.is_some());
+        authorization.licenses.retain(crate::seats::is_seat);
         let time = file.time.max(response.time).saturating_add(now.uptime.saturating_sub(file.lease_start));
         if time >= authorization.expires {
             return Err(untrusted("it has expired"));
@@ -146,6 +150,10 @@ impl Core {
     fn is_same_vendor(&self, job: &Record) -> bool {
         let of_token = || crate::token_mark(self.default_token.as_deref()?).map(str::to_owned);
         self.record.trust.mark().or_else(of_token).is_none_or(|own| Some(own) == job.trust.mark())
+    }
+
+    pub(super) fn outer_records(&self) -> impl Iterator<Item = &Record> {
+        self.inherited.values().map(|job| &job.record)
     }
 
     /// Each inherited license, with the highest count that its proof allows.

@@ -29,9 +29,11 @@ pub mod pools;
 mod proof;
 mod queue;
 mod record;
+mod releases;
 pub mod renewal;
 mod reports;
 mod requests;
+mod runs;
 mod schedule;
 mod seats;
 mod settings;
@@ -62,6 +64,10 @@ pub use mark::marked_token;
 #[doc(hidden)]
 pub use mark::{root_mark, token_mark};
 pub use message::{DeviceMember, LicenseCount, SHA256};
+#[doc(hidden)]
+pub use releases::maintenance_text;
+#[doc(hidden)]
+pub use runs::{Peek, RunSetup};
 pub use schedule::Retry;
 pub use settings::{Product, Settings, Setup};
 #[doc(hidden)]

@@ -68,6 +68,9 @@ impl Core {
                 AnswerBody::Authorized(answer),
             ) => {
                 let (only_renews, place) = (*wanted == Wanted::RenewAuthorization, answer.place);
+                let requested =
+                    if let Wanted::Authorize { licenses, .. } = wanted { licenses.clone() } else { Vec::new() };
+                self.record.learn_run_tags(&requested, &answer.by_run);
                 if let Some(registration) = &mut self.record.registration {
                     registration.account = answer.account.to_string();
                     registration.virtual_account = answer.virtual_account.to_string();
@@ -79,6 +82,11 @@ impl Core {
                 // A restored server renews the counts of its backup.
                 self.record.in_doubt = only_renews && self.record.differs();
                 self.placed(place);
+                if self.must_become_run(self.now) {
+                    // It will queue again as a run, for all of its licenses together.
+                    self.record.claims.own.waits_until = None;
+                    self.record.update_queue_limit(self.now);
+                }
             }
             (_, Some(&Wanted::RenewId { new_key }), AnswerBody::IdRenewed(answer)) => {
                 let certificate = self.certified(&answer.certificate, new_key)?;

@@ -36,7 +36,7 @@ pub(super) struct Policy {
     pub attributes: BTreeMap<String, String>,
     grace_days: Option<u64>,
     versions: Option<Versions>,
-    maintenance_until: Option<String>,
+    pub maintenance_until: Option<String>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]

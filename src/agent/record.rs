@@ -11,6 +11,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use crypto::jws::{Algorithm, SigningKey};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// A record with another format is refused.
@@ -243,9 +244,14 @@ pub(super) struct Record {
     pub registered_with: Option<String>,
     #[serde(skip)]
     pub claims: crate::claims::Claims,
-    /// The version and release date of this process. The server knows those of the process that has started first.
+    /// The version and release date of this process. The state has those of the process that has started first.
     #[serde(skip)]
     pub own_release: (Option<String>, Option<String>),
+    /// The licenses that were counted by run when the product last requested them.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub run_tags: BTreeSet<String>,
+    #[serde(skip)]
+    pub parent: Option<crate::runs::Parent>,
 }
 
 impl Record {

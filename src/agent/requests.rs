@@ -37,6 +37,7 @@ struct Extended<'a> {
 impl Core {
     pub(super) fn token<'a>(&'a self, job: &'a Job) -> Option<&'a String> {
         match job {
+            Job::Register if self.is_run_of_product() => None,
             Job::Register => self.record.registering.as_ref().map(|(token, _)| token),
             Job::Report(token) => token.as_ref(),
             _ => None,
@@ -78,7 +79,11 @@ impl Core {
         let new_key = self.registers_next_key(job);
         let csr = csr(record.key(new_key)?, sn)?;
         if let Some(token) = &record.job {
-            (payload.token, payload.ephemeral) = (Some(token.clone()), Some(true));
+            payload.run_of = record.parent.as_ref().map(|parent| parent.vouch_for(&csr)).transpose()?;
+            payload.token = payload.run_of.is_none().then(|| token.clone());
+            payload.ephemeral = Some(true);
+            payload.product_type = record.local.run.program.clone().or(payload.product_type);
+            payload.run_licenses = self.run_licenses(self.now);
             payload.must_understand.push("ephemeral".into());
         } else if *job == Job::ComeBack {
             payload.certificate = Some(record.registration()?.certificate.der.clone());
@@ -89,6 +94,12 @@ impl Core {
         }
         let devices = product.devices.iter().map(|d| DeviceMember { host_name: shared(&d.host_name), ..d.clone() });
         payload.devices = (!product.devices.is_empty()).then(|| devices.collect());
+        if let (Some(_), Some(name), false) = (&record.job, &record.local.run.name, record.private) {
+            // The name hides the host, which allocation rules need.
+            let host_name = payload.host_name.replace(name.clone());
+            let machine = DeviceMember { pid: product.pid.clone(), sn: "host".into(), host_name };
+            payload.devices = machine.host_name.is_some().then(|| vec![machine]);
+        }
         payload.csr = Some(STANDARD.encode(csr));
         payload.software_version = Some(product.software_version.clone());
         Ok(payload)
@@ -123,6 +134,9 @@ impl Core {
         };
         if matches!(payload.kind, RequestType::Authorize | RequestType::RenewAuthorization) {
             (payload.software_version, payload.release_date) = record.release();
+            payload.releases = record.releases(payload.licenses.as_ref().unwrap_or(&record.wanted()));
+            payload.run_licenses = self.run_licenses(self.now);
+            payload.alone = record.local.run.is_alone.then_some(true);
         }
         Ok(payload)
     }
@@ -153,7 +167,11 @@ impl Core {
         let open = self.record.pending.as_ref().map(|pending| &pending.wanted);
         let end_borrowing = is_authorize && matches!(open, Some(Wanted::Authorize { ends_borrowing: true, .. }));
         let authorize = if payload.kind == RequestType::Register { self.carried() } else { None };
-        let known_addresses = if payload.ephemeral == Some(true) { self.given_addresses() } else { Vec::new() };
+        let known_addresses = if payload.ephemeral == Some(true) && payload.token.is_some() {
+            self.given_addresses()
+        } else {
+            Vec::new()
+        };
         let extended =
             Extended { payload, separately, enforce, host, machine, end_borrowing, authorize, known_addresses };
         let bytes = serde_json::to_vec(&extended).expect("a struct of strings and numbers always serialises");

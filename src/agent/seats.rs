@@ -66,6 +66,6 @@ impl Record {
     }
 }
 
-fn is_seat(license: &LicenseAnswer<'_>) -> bool {
-    license.lease_seconds.or(license.borrowed_until).is_some()
+pub(super) const fn is_seat(license: &LicenseAnswer<'_>) -> bool {
+    license.lease_seconds.is_some() || license.borrowed_until.is_some()
 }

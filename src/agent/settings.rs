@@ -2,7 +2,7 @@
 
 use crate::message::{DeviceMember, MAX_TEXT, UdiMember, is_day};
 use crate::trust::missing_root;
-use crate::{AgentError, LocalIdentity, RootPin};
+use crate::{AgentError, LocalIdentity, RootPin, RunSetup};
 use serde::{Deserialize, Serialize};
 
 /// The address of the server and what the agent trusts. A given value replaces the stored one.
@@ -91,7 +91,7 @@ impl Setup {
     }
 
     /// As [`Settings::parse`], and also reads `require_proof`, `enforce`, `release_date`, `ephemeral`, `connection`,
-    /// `send_login_name`, `send_host_name` and `server_wait_ms`.
+    /// `send_login_name`, `send_host_name`, `server_wait_ms` and `scope`.
     ///
     /// # Errors
     /// When a name is unknown, or a value is malformed.
@@ -102,6 +102,7 @@ impl Setup {
         let mut send_login_name = None;
         let mut send_host_name = None;
         let mut server_wait_ms = None;
+        let mut run = RunSetup::default();
         let flag = |name: &str, value: &str| {
             value.parse().map_err(|_| AgentError::invalid(format!("the setting {name:?}"), "expected true or false"))
         };
@@ -116,6 +117,7 @@ impl Setup {
                     let wrong = |_| AgentError::invalid(format!("the setting {name:?}"), "expected a whole number");
                     server_wait_ms = Some(value.parse().map_err(wrong)?);
                 }
+                Some(("scope", value)) => run.scope = Some(value.into()),
                 Some(("release_date", value)) => release_date = value,
                 Some(("connection", value)) => connection = Some(value.parse()?),
                 _ => others.push(pair),
@@ -132,7 +134,7 @@ impl Setup {
             send_login_name,
             send_host_name,
             server_wait_ms,
-            local: LocalIdentity { user_is_omitted, ..LocalIdentity::default() },
+            local: LocalIdentity { run, user_is_omitted, ..LocalIdentity::default() },
             release_date: Some(release_date.into()),
             ..Self::new(settings, product)
         })

@@ -172,4 +172,11 @@ impl Core {
     pub const fn is_job(&self) -> bool {
         self.record.job.is_some()
     }
+
+    /// Whether it was opened with a token for jobs, and so runs unattended. A run can be a desktop's first start.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn is_batch_job(&self) -> bool {
+        self.is_job() && !self.record.local.run.is_without_job_token
+    }
 }

@@ -122,6 +122,18 @@ impl Agent {
         result.map_err(|error| AgentError::invalid("the return", error))?
     }
 
+    /// As [`Client::relocate`], for a product that keeps all but its seats. It passes the error of `result` on.
+    #[doc(hidden)]
+    pub async fn relocate(&self, result: Result<(), AgentError>) -> Result<bool, AgentError> {
+        let _turn = self.turn.lock().await;
+        let client = self.client.clone();
+        let relocate = move || {
+            let has_moved = client.relocate(&result, || client.call(Call::ReturnSeats))?;
+            if has_moved { Ok(true) } else { result.map(|()| false) }
+        };
+        tokio::task::spawn_blocking(relocate).await.map_err(|error| AgentError::invalid("the run", error))?
+    }
+
     async fn drive(&mut self, call: Call, wait: Option<Duration>) -> Result<(), AgentError> {
         let _turn = self.turn.lock().await;
         let first = if self.file.is_some() { Event::Export(call) } else { Event::Call(call) };

@@ -77,6 +77,10 @@ impl Client {
     /// When a license stays borrowed, or no server has confirmed its return.
     #[doc(hidden)]
     pub fn end_borrowing(&self, licenses: &[LicenseCount]) -> Result<Option<String>, AgentError> {
+        if self.is_borrowed_elsewhere() {
+            let why = "another run of the product is using it; return it there, or close that run first";
+            return Err(AgentError::invalid(tags(licenses) + " stays borrowed", why));
+        }
         let known = self.borrowed();
         // After a return without a response, only the server knows what is still borrowed.
         if known.is_empty() && self.status().pending.is_none() {

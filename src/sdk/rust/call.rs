@@ -86,7 +86,9 @@ impl<'a> RunningCall<'a> {
     fn needs_connection_string(&self, core: &Core) -> bool {
         let (urls, ..) = core.transport();
         match &self.first {
-            Event::Call(Call::Register { token, .. }) => token.is_empty() || urls.is_empty(),
+            Event::Call(Call::Register { token, .. }) => {
+                token.is_empty() && !core.is_run_of_product() || urls.is_empty()
+            }
             Event::Export(Call::Register { token, .. }) => token.is_empty(),
             Event::Call(Call::Report { .. }) => urls.is_empty(),
             _ => false,
@@ -112,8 +114,12 @@ impl<'a> RunningCall<'a> {
 
     /// Carries out [`Action::Save`]. The status does not wait for the disk.
     pub fn save(&self) -> Result<Event, AgentError> {
-        let Some(folder) = &self.client.folder else { return Ok(Event::Saved) };
-        let state = self.client.inner.lock().core.state()?;
+        let inner = self.client.inner.lock();
+        let Some(folder) = inner.sharing.as_ref().map(|sharing| sharing.folder.clone()) else {
+            return Ok(Event::Saved);
+        };
+        let state = inner.core.state()?;
+        drop(inner);
         if let Err(why) = folder.save(&state) {
             return Ok(Event::NotSaved(why));
         }

@@ -5,7 +5,8 @@ mod idle;
 
 use crate::background::Background;
 use crate::default_folder::default_folder;
-use crate::{Client, Connections, LONGEST_SLEEP, borrowing, has_all, system};
+use crate::nesting::scope_of_thread;
+use crate::{Client, Connections, LONGEST_SLEEP, borrowing, has_all, has_state, system};
 use agent::{AgentError, Call, Core, LicenseCount, Retry, Setup, Status, TimeLimit};
 use parking_lot::Mutex;
 use std::io::Write;
@@ -46,6 +47,7 @@ pub struct Checkout {
 struct Holder {
     client: Client,
     licenses: Vec<LicenseCount>,
+    /// It has a token for jobs, or no connection string and no directory.
     is_job: bool,
     has_token: bool,
     wait: Duration,
@@ -58,7 +60,7 @@ struct Holder {
 
 impl Checkout {
     /// Gets all of `licenses`, and waits up to `wait` for seats and for the server. Without a `folder`, it uses the
-    /// default one, and with a token for jobs, none. Without a URL or a connection string in `setup`, it reads `LICRAFT_CONNECTION`,
+    /// default one. A job and a run of a license that is counted by run need none. Without a URL or a connection string in `setup`, it reads `LICRAFT_CONNECTION`,
     /// or the `LICRAFT_CONNECTION_<NAME>` of its vendor. If `LICRAFT_BORROW` is set, it does what [`Checkout::borrow`] does.
     ///
     /// # Errors
@@ -88,6 +90,9 @@ impl Checkout {
         setup.check()?;
         let borrow_days = borrowing::days_from_environment()?;
         let folder = folder.filter(|folder| !folder.as_os_str().is_empty());
+        let scope = setup.local.run.scope.get_or_insert_with(scope_of_thread).clone();
+        setup.local.run.must_remember_server = setup.connection.is_some();
+        setup.local.run.licenses = licenses.iter().filter(|license| license.count > 0).cloned().collect();
         choose_connection(&mut setup, folder)?;
         setup.local.is_checkout = true;
         setup.enforce.get_or_insert(true);
@@ -122,6 +127,9 @@ impl Checkout {
             let is_held = result.is_ok();
             let told = if is_held { worker.tell_grace(&[]) } else { Vec::new() };
             let providers = worker.providers();
+            if is_held {
+                worker.client.offer_seats(scope);
+            }
             if sender.send(result).is_ok() && is_held {
                 drop(sender);
                 worker.renew(told, providers);
@@ -265,7 +273,10 @@ impl Checkout {
         self.client().interrupt.set(true);
         let has_returned = thread.wait()?;
         self.client().interrupt.set(false);
-        self.holder.release()?;
+        self.client().withdraw_offer();
+        let result = self.holder.release();
+        self.client().unlock_borrowed();
+        result?;
         if has_returned { Ok(()) } else { Err(AgentError::State("the thread that renews has panicked".into())) }
     }
 }
@@ -295,7 +306,7 @@ fn choose_connection(setup: &mut Setup, folder: Option<&Path>) -> Result<(), Age
     setup.ephemeral |= match &setup.connection {
         Some(connection) => connection.ephemeral,
         // Inside `licraft agent run`, it uses the seats of that job, and leaves no directory behind.
-        None => !has_folder && !folder.is_some_and(|folder| Client::exists(&folder)),
+        None => !has_folder && !folder.is_some_and(|folder| has_state(&folder)),
     };
     Ok(())
 }
@@ -346,16 +357,24 @@ impl Holder {
         while !self.needs_no_server() {
             let was_registered = self.client.status().instance.is_some();
             let waits = !wait.is_zero();
-            let Err(error) = self.register(waits, is_unknown).and_then(|()| self.take(waits.then(left))) else { break };
-            let was_removed = was_registered && self.client.status().instance.is_none() && self.has_token;
+            let result = self.register(waits, is_unknown).and_then(|()| self.take(waits.then(left)));
+            let error = match (self.client.relocate(&result, || self.give_back()), result) {
+                (Ok(true), _) => {
+                    is_unknown = false;
+                    continue;
+                }
+                (Ok(false), Ok(())) => break,
+                (Ok(false), Err(error)) | (Err(error), _) => error,
+            };
+            let was_removed = was_registered && self.client.status().instance.is_none() && self.can_register();
             let is_temporary = error.is_temporary() || self.is_job && error.refused_as("token-exhausted");
-            if self.is_held() && error.is_temporary() {
+            if self.is_held() && error.is_temporary() && !self.client.read_core(Core::must_become_run) {
                 break;
             }
             if was_removed {
                 continue;
             }
-            if error.is_unknown_product() && self.has_token && !is_unknown {
+            if error.is_unknown_product() && self.can_register() && !is_unknown {
                 is_unknown = true;
                 continue;
             }
@@ -367,12 +386,16 @@ impl Holder {
         self.verdict()
     }
 
+    fn can_register(&self) -> bool {
+        self.has_token || self.client.is_run_of_product()
+    }
+
     /// With `is_unknown`, the stored registration is one that the server does not know.
     fn register(&self, waits: bool, is_unknown: bool) -> Result<(), AgentError> {
         if !is_unknown && (self.client.status().instance.is_some() || self.is_held()) {
             return Ok(());
         }
-        if !self.has_token {
+        if !self.can_register() {
             let advice =
                 "ask your license administrator for one, and enter it in the product or set LICRAFT_CONNECTION";
             let skipped = self.client.connections.all_skipped();
@@ -410,7 +433,9 @@ impl Holder {
         let state = line.map_or("not held".into(), |line| format!("count {}: {}", line.count, line.status));
         let advice = self.client.read_core(Core::outage_notice);
         let advice = advice.as_deref().unwrap_or("Ask your license administrator.");
-        let detail = format!("The license for {} cannot be used ({state}). {advice}", missing.tag);
+        let detail = self.client.read_core(|core, _| core.maintenance_denial(&missing.tag));
+        let detail =
+            detail.unwrap_or_else(|| format!("The license for {} cannot be used ({state}). {advice}", missing.tag));
         Err(self.denial().unwrap_or_else(|| self.denied("not-granted", &missing.tag, &detail)))
     }
 
@@ -477,7 +502,7 @@ impl Holder {
     }
 
     fn give_back(&self) -> Result<(), AgentError> {
-        if self.is_job {
+        if self.client.is_transient() {
             return self.client.call(Call::Deregister);
         }
         // Unlike a request, this leaves the seats to processes that use them without a request of their own.

@@ -15,6 +15,10 @@ use std::path::{Path, PathBuf};
 pub(super) const STATE: &str = "agent.json";
 const NEW_STATE: &str = "agent.new";
 pub(super) const LEASES: &str = "leases";
+/// The one run that may use the borrowed licenses of a directory locks this file.
+pub(super) const RUN_LOCK: &str = "run.lock";
+/// With a number, the directory of a run that has borrowed.
+pub(super) const BORROWER: &str = "borrowed-";
 /// Format 1 had these members in files of their own.
 const OLD_KEYS: [(&str, &str); 2] = [("key", "key.pk8"), ("next_key", "key-next.pk8")];
 
@@ -57,9 +61,9 @@ pub(super) fn write_new(path: &Path, bytes: &[u8]) -> io::Result<()> {
 #[cfg(unix)]
 fn is_own_file(name: &str) -> bool {
     let slot = name.strip_prefix("process-").map(|rest| rest.trim_end_matches(".lock"));
-    [STATE, NEW_STATE, LEASES, "lock", "mutex", "turn"].contains(&name)
+    [STATE, NEW_STATE, LEASES, RUN_LOCK, "lock", "mutex", "turn"].contains(&name)
         || OLD_KEYS.iter().any(|(_, file)| *file == name)
-        || slot.is_some_and(|slot| slot.parse::<usize>().is_ok())
+        || slot.or(name.strip_prefix(BORROWER)).is_some_and(|number| number.parse::<usize>().is_ok())
 }
 
 impl Folder {

@@ -24,8 +24,11 @@ mod https;
 #[doc(hidden)]
 pub mod identity;
 mod interrupt;
+mod nesting;
+mod opened;
 mod opening;
 mod patience;
+mod placement;
 mod pool_query;
 mod processes;
 mod proxy;
@@ -49,9 +52,12 @@ pub use checkout::TEMPORARY_DENIALS;
 use environment::Connections;
 #[doc(hidden)]
 pub use fallback::{ProxyLookup, set_proxy_lookup};
-use folder::Folder;
 use interrupt::Interrupt;
+use opened::Opened;
 use parking_lot::Mutex;
+use placement::Placement;
+#[doc(hidden)]
+pub use placement::has_state;
 #[doc(hidden)]
 pub use seat_files::SEATS_VARIABLE;
 use seat_files::SeatFiles;
@@ -90,14 +96,15 @@ pub struct Client {
     /// Held while the core has a time limit, of which it has only one.
     limiting: Mutex<()>,
     interrupt: Interrupt,
-    /// A job has none.
-    folder: Option<Folder>,
+    /// Only for a checkout without a token for jobs. Lock it after `calling`, and before `inner`.
+    placement: Option<Mutex<Placement>>,
     connections: Connections,
 }
 
 /// The core, and its view of the files that other processes write.
 struct Inner {
     core: Core,
+    /// A job has none.
     sharing: Option<Sharing>,
     seat_files: SeatFiles,
     clock: Clock,
@@ -141,43 +148,22 @@ impl Client {
     ///
     /// # Errors
     /// As [`Client::open`].
-    pub fn open_at(folder: &Path, mut setup: Setup, clock: Clock) -> Result<Self, AgentError> {
+    pub fn open_at(folder: &Path, setup: Setup, clock: Clock) -> Result<Self, AgentError> {
         setup.check()?;
-        let has_default = folder.as_os_str().is_empty() && !setup.ephemeral;
-        let folder = &if has_default { default_folder::default_folder(&setup)? } else { folder.into() };
-        let connections = Connections::for_product(&setup, Some(folder))?;
-        let folder = (!setup.ephemeral).then(|| Folder::open(folder)).transpose().map_err(AgentError::State)?;
-        if let Some(connection) = connections.own()? {
-            let urls = connection.urls.clone();
-            setup.connection = match &folder {
-                Some(folder) => folder.adapt(connection).map_err(AgentError::State)?,
-                None => Some(connection),
-            };
-            if setup.connection.is_none() {
-                setup.local.spare_urls = urls;
-            }
-        }
-        identity::add_default_names(&mut setup)?;
-        let (sharing, core, transport) = match &folder {
-            Some(folder) => {
-                let (sharing, core, transport) = Sharing::open(folder.clone(), setup, &clock, Transport::new)?;
-                (Some(sharing), core, transport)
-            }
-            None => {
-                let mut core = Core::open_with(None, setup, clock())?;
-                core.adopt_login_name(clock());
-                let transport = Transport::new(&core)?;
-                (None, core, transport)
-            }
+        let seat_files = SeatFiles::find(setup.local.run.scope.as_deref());
+        let (placement, opened) = if setup.ephemeral || setup.local.run.licenses.is_empty() {
+            (None, Opened::new(folder, setup, &clock)?)
+        } else {
+            Placement::open(folder, setup, &clock).map(|(placement, opened)| (Some(placement.into()), opened))?
         };
-        let inner = Inner { core, sharing, seat_files: SeatFiles::from_environment(), clock };
+        let Opened { sharing, core, transport, connections } = opened;
         Ok(Self {
-            inner: inner.into(),
+            inner: Inner { core, sharing, seat_files, clock }.into(),
             transport: transport.into(),
             calling: Mutex::default(),
             limiting: Mutex::default(),
             interrupt: Interrupt::default(),
-            folder,
+            placement,
             connections,
         })
     }

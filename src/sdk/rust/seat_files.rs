@@ -2,11 +2,13 @@
 
 use crate::ancestry::descends_from;
 use crate::folder::optional;
+use crate::nesting::Offer;
 use crate::system::{self, Existing, open_private};
 use crate::{Client, Inner};
 use agent::{AgentError, Core, Keeper, Leases, LicenseCount, Now};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
+use std::sync::{Arc, Weak};
 
 /// Lists the files, as `PATH` lists directories.
 pub const SEATS_VARIABLE: &str = "LICRAFT_SEATS";
@@ -16,10 +18,17 @@ pub(super) struct SeatFiles {
     inherited: Vec<PathBuf>,
     /// Those of them that belong to ancestors of this process.
     outer: Vec<OuterFile>,
-    /// Where this agent hands its own seats down, and the leases in that file.
-    own: Option<(PathBuf, Keeper)>,
+    /// The checkouts in which this one is nested.
+    enclosing: Vec<Weak<Offer>>,
+    /// Where this agent hands its own seats down, and the leases that it has written there.
+    own: Option<Heirs>,
     written: Option<Leases>,
     pub failure: Option<String>,
+}
+
+enum Heirs {
+    Processes(PathBuf, Keeper),
+    Checkouts(Arc<Offer>),
 }
 
 struct OuterFile {
@@ -41,13 +50,21 @@ impl OuterFile {
 }
 
 impl SeatFiles {
-    pub fn from_environment() -> Self {
+    /// `scope` is that of a checkout.
+    pub fn find(scope: Option<&str>) -> Self {
+        let enclosing = scope.map(Offer::around).unwrap_or_default();
         // Windows has no `licraft agent run`, so a value there was copied from another host.
         if cfg!(windows) {
-            return Self::default();
+            return Self { enclosing, ..Self::default() };
         }
         let paths = std::env::var_os(SEATS_VARIABLE);
-        Self { inherited: paths.iter().flat_map(std::env::split_paths).collect(), ..Self::default() }
+        Self { inherited: paths.iter().flat_map(std::env::split_paths).collect(), enclosing, ..Self::default() }
+    }
+
+    /// The client has another core, which knows none of the files yet.
+    pub fn start_over(&mut self) {
+        self.outer.clear();
+        self.written = None;
     }
 
     pub fn refresh(&mut self, core: &mut Core, clock: &dyn Fn() -> Now) {
@@ -61,6 +78,12 @@ impl SeatFiles {
             }
         }
         outer.retain(|file| file.keeper.is_none_or(descends_from));
+        let offers = self.enclosing.iter().filter_map(Weak::upgrade);
+        outer.extend(offers.map(|offer| OuterFile {
+            path: PathBuf::new(),
+            content: offer.seats.lock().clone(),
+            keeper: None,
+        }));
         if outer.iter().map(|file| &file.content).ne(self.outer.iter().map(|file| &file.content)) {
             let contents: Vec<_> = outer.iter().map(|file| file.content.clone()).collect();
             self.failure = core.inherit(&contents, clock()).err().map(|error| unusable(&error));
@@ -70,14 +93,22 @@ impl SeatFiles {
     }
 
     pub fn hand_down(&mut self, core: &Core, now: Now) {
-        let Some((path, keeper)) = &self.own else { return };
+        let Some(heirs) = &self.own else { return };
         let leases = core.leases();
-        if leases != self.written {
-            let written =
-                core.seat_file(*keeper, now).map_err(io::Error::other).and_then(|content| replace(path, &content));
-            self.failure = written.err().map(|error| format!("writing the seats to {}: {error}", path.display()));
-            self.written = leases.filter(|_| self.failure.is_none());
+        if leases == self.written {
+            return;
         }
+        self.failure = match heirs {
+            Heirs::Processes(path, keeper) => {
+                let content = core.seat_file(Some(*keeper), now).map_err(io::Error::other);
+                let written = content.and_then(|content| replace(path, &content));
+                written.err().map(|error| format!("writing the seats to {}: {error}", path.display()))
+            }
+            Heirs::Checkouts(offer) => {
+                core.seat_file(None, now).map(|seats| *offer.seats.lock() = seats).err().map(|error| error.to_string())
+            }
+        };
+        self.written = if self.failure.is_none() { leases } else { None };
     }
 }
 
@@ -87,10 +118,23 @@ impl Client {
     /// Keeps the seats in this file from now on, for child processes that have it in [`SEATS_VARIABLE`].
     pub fn hand_down(&self, file: &Path, keeper: Keeper) -> Result<(), AgentError> {
         let Inner { core, seat_files, clock, .. } = &mut *self.inner.lock();
-        seat_files.own = Some((file.into(), keeper));
+        seat_files.own = Some(Heirs::Processes(file.into(), keeper));
         seat_files.failure = None;
         seat_files.hand_down(core, clock());
         seat_files.failure.clone().map_or(Ok(()), |why| Err(AgentError::State(why)))
+    }
+
+    /// Lets nested checkouts use the seats, if this is a run. Otherwise they share its directory, or are other jobs.
+    pub(super) fn offer_seats(&self, scope: String) {
+        let Inner { core, seat_files, clock, .. } = &mut *self.inner.lock();
+        if core.counts_runs(clock()) {
+            seat_files.own = Some(Heirs::Checkouts(Offer::publish(scope)));
+            seat_files.hand_down(core, clock());
+        }
+    }
+
+    pub(super) fn withdraw_offer(&self) {
+        self.inner.lock().seat_files.own = None;
     }
 
     /// What the jobs in which this process runs do not provide of `licenses`.

@@ -21,7 +21,7 @@ pub(super) const MUTEX_PATIENCE: Duration = Duration::from_secs(1);
 const FIRST_STATE_PATIENCE: Duration = Duration::from_secs(30);
 
 pub(super) struct Sharing {
-    folder: Folder,
+    pub folder: Folder,
     setup: Setup,
     /// `None`: this process only reads.
     slot: Option<Slot>,

@@ -102,7 +102,7 @@ impl Transport {
             experience: Experience::default(),
             fallback: None,
             has_reached_server: false,
-            is_job: core.is_job(),
+            is_job: core.is_batch_job(),
             may_start_threads: false,
         })
     }

@@ -6,7 +6,7 @@ use agent::{ConnectionString, token_mark};
 use client::environment::vendor_mark;
 use client::identity::Privacy;
 use client::root_change::RootChange;
-use client::{Agent, AgentError, Client, DeviceMember, Product, RootPin, SHA256, Settings, Setup};
+use client::{Agent, AgentError, Client, DeviceMember, Product, RootPin, RunSetup, SHA256, Settings, Setup};
 use std::path::PathBuf;
 use url::Url;
 
@@ -42,6 +42,9 @@ pub(super) struct Connection {
     /// `agent run` sends the names that are not hidden.
     #[arg(skip)]
     pub privacy: Option<Privacy>,
+    /// What `agent run` knows about its command.
+    #[arg(skip)]
+    pub run: RunSetup,
     /// The product has the name of this machine because it was given no other.
     #[arg(skip)]
     pub host_is_default: bool,
@@ -118,7 +121,8 @@ pub(super) fn registered_with_another_root() -> CliError {
 
 pub(super) fn open_with(connection: &Connection, setup: Setup) -> Result<Agent, CliError> {
     let dir = directory::resolve(&connection.dir);
-    if setup.product.is_none() && !Client::exists(&dir) {
+    let exists = if connection.run.licenses.is_empty() { Client::exists(&dir) } else { client::has_state(&dir) };
+    if setup.product.is_none() && !exists {
         let what = format!("{} contains no licensing data", dir.display());
         return Err(CliError::failed(what).hint("register first: `licraft agent register --dir …`"));
     }
@@ -159,6 +163,7 @@ pub(super) fn setup(connection: &Connection, product: Option<Product>) -> Result
     setup.send_login_name = connection.privacy.map(|privacy| !privacy.hides_user);
     setup.send_host_name = connection.privacy.map(|privacy| !privacy.hides_host);
     setup.local.is_checkout = connection.privacy.is_some();
+    setup.local.run = connection.run.clone();
     setup.local.keeps_label = !connection.reads_label_variable;
     setup.local.host_is_default = connection.host_is_default;
     setup.local.sn_is_default = connection.sn_is_default;

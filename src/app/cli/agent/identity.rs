@@ -61,7 +61,7 @@ pub(super) fn default_product(dir: &Path, software_version: Option<&str>) -> Pro
     }
 }
 
-pub(super) fn this_host() -> Option<String> {
+fn this_host() -> Option<String> {
     let name = std::fs::read_to_string("/proc/sys/kernel/hostname").ok()?.trim().to_owned();
     Some(name).filter(|n| !n.is_empty())
 }

@@ -7,17 +7,17 @@ mod seats;
 mod watch;
 
 use super::first_use::FirstUse;
-use super::identity::this_host;
 use super::program::{self, Caller, Exit, LOOK, Leftovers, Links, NO_SEAT, Program, Role, say};
 use super::{CliError, Connection, open, runtime, setup};
 use agent::{ConnectionString, token_mark};
 use anyhow::Context;
-use client::{Agent, AgentError, Client, DeviceMember, LicenseCount, Product};
+use client::{Agent, AgentError, Client, LicenseCount, Product};
 use inheritance::SeatFile;
 use seats::NoSeats;
 use std::ffi::OsString;
 use std::io;
 use std::os::unix::process::CommandExt;
+use std::path::Path;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
@@ -48,7 +48,7 @@ pub(super) struct Args {
     /// Token from `licraft token create --ephemeral`. With it and without --dir, the command runs as a job.
     #[arg(long, env = "LICRAFT_TOKEN", hide_env_values = true, help_heading = "Advanced")]
     token: Option<String>,
-    /// Name of the job for administrators. Default: the name of this machine.
+    /// Name of the job or run for administrators. Default: the name of this machine.
     #[arg(long, requires = "command")]
     name: Option<String>,
     /// Run the command even with a license that was never purchased, if its policy allows overage.
@@ -109,6 +109,10 @@ pub(super) fn run(mut args: Args) -> Result<ExitCode, CliError> {
         args.spare_token = args.connection.spare_token()?;
         args.connection.warn_of_other_server();
     }
+    args.connection.run.licenses.clone_from(&args.licenses);
+    args.connection.run.must_remember_server = args.connection.connection_string.is_some();
+    args.connection.run.name.clone_from(&args.name);
+    args.connection.run.program = args.program_name();
     let links = match program::split().context("starting the processes of the job, which need /proc")? {
         Role::Keeper(links) => links,
         Role::Finished(code) => return Ok(code),
@@ -148,17 +152,7 @@ impl Args {
     }
 
     fn open_job(&self) -> Result<Client, CliError> {
-        let machine = DeviceMember { pid: "licraft-agent".into(), sn: "host".into(), host_name: this_host() };
-        let sends_host = self.connection.privacy.is_some_and(|privacy| !privacy.hides_host);
-        let product = Product {
-            pid: "licraft-agent".into(),
-            product_type: "Job".into(),
-            software_version: "1.0".into(),
-            host_name: self.name.clone(),
-            // The name hides the host, which allocation rules need.
-            devices: Vec::from_iter((self.name.is_some() && sends_host).then_some(machine)),
-            ..Product::default()
-        };
+        let product = Product { product_type: "Job".into(), ..Product::new("licraft-agent", "1.0") };
         let mut setup = setup(&self.connection, Some(product))?;
         setup.local.token = self.token.as_deref().map(input::typed::token);
         Ok(Client::open_job(setup)?)
@@ -178,6 +172,12 @@ impl Args {
             variables.push((format!("{VARIABLE}_{vendor}"), replaced.into()));
         }
         variables
+    }
+
+    /// The file name of the program, unless the server would reject it.
+    fn program_name(&self) -> Option<String> {
+        let name = Path::new(self.command.first()?).file_name()?.to_str()?;
+        (name.len() <= agent::message::MAX_TEXT && !name.contains(char::is_control)).then(|| name.into())
     }
 
     fn wait_limit(&self) -> Option<Duration> {
@@ -272,7 +272,7 @@ impl Args {
         let had_seats = agent.status().licenses.iter().any(|license| license.lease_seconds_left.is_some());
         let mut agent = agent.with_patience(patience);
         let request =
-            async { if self.token.is_some() { agent.deregister().await } else { agent.return_seats().await } };
+            async { if agent.client().is_transient() { agent.deregister().await } else { agent.return_seats().await } };
         let why = match tokio::time::timeout(patience, request).await {
             Ok(Ok(())) => return,
             Ok(Err(error)) => error.to_string(),

@@ -40,6 +40,7 @@ impl Holder {
         // A request to borrow cannot wait in the queue.
         self.verdict()?;
         self.client.require_server("nothing was borrowed")?;
+        self.client.prepare_to_borrow()?;
         self.client.call(Call::Borrow { licenses: self.request(), days })?;
         let status = self.client.status();
         match status.refused.iter().find(|denial| self.licenses.iter().any(|wanted| wanted.tag == denial.tag)) {
@@ -65,7 +66,8 @@ impl Holder {
         if let Some(obstacle) = borrowing::obstacle(&self.client.status(), self.uses_job_seats()) {
             return Ok(vec![obstacle]);
         }
-        let result = self.client.call(Call::Borrow { licenses: self.request(), days });
+        let borrow = || self.client.call(Call::Borrow { licenses: self.request(), days });
+        let result = self.client.prepare_to_borrow().and_then(|()| borrow());
         Ok(borrowing::notices(result, &self.client.status(), &self.licenses))
     }
 }

@@ -26,7 +26,10 @@ impl Args {
             say(obstacle);
             return Ok(());
         }
-        let result = Agent::borrow(&mut agent.clone(), self.wanted(agent.status()), days).await;
+        let result = match agent.client().prepare_to_borrow() {
+            Ok(()) => Agent::borrow(&mut agent.clone(), self.wanted(agent.status()), days).await,
+            Err(error) => Err(error),
+        };
         notices(result, &agent.status(), &self.licenses).into_iter().for_each(say);
         Ok(())
     }

@@ -169,11 +169,21 @@ impl Args {
 
     async fn request(&self, mut agent: Agent, limit: Option<Duration>) -> Result<(), AgentError> {
         let begun = Instant::now();
+        loop {
+            let result = self.request_here(&mut agent, limit.map(|limit| limit.saturating_sub(begun.elapsed()))).await;
+            if !agent.relocate(result).await? {
+                return Ok(());
+            }
+        }
+    }
+
+    async fn request_here(&self, agent: &mut Agent, limit: Option<Duration>) -> Result<(), AgentError> {
+        let begun = Instant::now();
         let mut is_unknown = false;
         loop {
             let was_registered = agent.status().instance.is_some() && !is_unknown;
             let own_token = self.token.as_deref().or(self.first_use.as_ref().map(FirstUse::token));
-            let token = own_token.or(self.spare_token.as_deref());
+            let token = own_token.or(self.spare_token.as_deref()).or(agent.client().is_run_of_product().then_some(""));
             if !was_registered && let Some(token) = token {
                 agent.client().plan_request(&self.wanted(agent.status()), limit.is_some());
                 agent.register(token).await?;
