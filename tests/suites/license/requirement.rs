@@ -145,10 +145,13 @@ fn a_license_and_its_substitute_that_peak_at_different_times_share_their_seats()
 fn licenses_without_a_lease_that_are_returned_each_evening_are_still_required() {
     for over_use in [OverUse::Allow, OverUse::Refuse] {
         let mut server = super::policy::Server::with(Policy { over_use, ..Policy::default() });
-        for expected in [0, 12] {
+        // A single peak counts only on its own day.
+        for (is_busy, expected) in [(true, 12), (false, 0), (true, 12), (false, 12)] {
             server.now += Millis::DAY;
-            for (product, count) in [(0, 8), (1, 4), (0, 0), (1, 0)] {
-                server.ask(product, count);
+            if is_busy {
+                for (product, count) in [(0, 8), (1, 4), (0, 0), (1, 0)] {
+                    server.ask(product, count);
+                }
             }
             server.now += Millis::HOUR;
             server.run(Command::PassTime);

@@ -46,8 +46,8 @@ fn growth_is_bought_as_it_comes() {
 }
 
 #[test]
-fn one_wild_day_changes_nothing() {
-    assert_eq!(advice(&year(5, |day| if day == 355 { 80 } else { 4 })), (4, 4));
+fn one_wild_day_keeps_the_purchased_seats_and_adds_none() {
+    assert_eq!(advice(&year(5, |day| if day == 355 { 80 } else { 4 })), (4, 5));
 }
 
 /// The truth of each day is the real use: no number of seats follows from how long the jobs have waited.

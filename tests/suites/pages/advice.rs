@@ -1,5 +1,7 @@
 //! One purchase advice in all places, the forecast, and the page of a license.
 
+mod weeks;
+
 use super::*;
 use fixtures::workloads::{JobPool, Jobs, Shape, TAG};
 use reports::{Advice, Forecast, Scope};
