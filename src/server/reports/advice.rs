@@ -147,12 +147,12 @@ impl<'a> Advice<'a> {
             purchase.seats > 0 && required.days_with(purchase.seats, purchase.period) >= Requirement::BUY_DAYS;
         let is_bought = self.to_buy + self.movable() > 0 && position.missing() > 0 && is_established;
         // Otherwise, the record is too short to prove a quantity.
-        let is_renewal_proven = required.days_with(renewal.seats, renewal.period) >= Requirement::RENEWAL_DAYS
+        let is_renewal_proven = required.days_with(renewal.seats, renewal.period) > 0
             && (self.to_renew == 0 || renewal.seats >= required.renewal);
         match is_bought {
             true if self.to_renew > 0 && is_renewal_proven && renewal.seats > purchase.seats => vec![purchase, renewal],
             true => vec![purchase],
-            false if required.is_early || renewal.seats == 0 => Vec::new(),
+            false if renewal.seats == 0 || (required.is_early && self.to_renew == 0) => Vec::new(),
             false if (self.to_renew > 0 || !is_established) && !is_renewal_proven => Vec::new(),
             false if self.to_renew > 0 || !is_established => vec![renewal],
             false => vec![purchase],

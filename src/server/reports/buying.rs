@@ -87,7 +87,16 @@ impl<'a> Position<'a> {
             // Seats that are about to be renewed in full are not spare.
             let horizon = state.now().plus(Trend::DAYS * Millis::DAY);
             let is_in_doubt = is_early || term.is_some_and(|term| term.is_short() && term.end <= horizon);
-            one.kept = if is_in_doubt { surplus } else { surplus.min(busy_season - quantity) };
+            // Without a lease, an earlier peak is often of devices that are gone. That must not cause a purchase.
+            let keeps_busy_season = one.holding.license.policy.lease_seconds > 0
+                || one.holding.pool.expiring(Trend::DAYS * Millis::DAY).is_some();
+            one.kept = if is_in_doubt {
+                surplus
+            } else if keeps_busy_season {
+                surplus.min(busy_season - quantity)
+            } else {
+                0
+            };
         }
         all
     }
@@ -100,8 +109,7 @@ impl<'a> Position<'a> {
     fn balance_at(&self, state: &State, at: Millis) -> i64 {
         let pool = self.holding.pool;
         let has_ended = pool.terms.iter().filter_map(|term| term.end).any(|end| state.meta().expiry < end && end <= at);
-        let renewal = if has_ended { self.required.renewal } else { 0 };
-        let required = renewal.max(self.required.quantity + self.kept);
+        let required = if has_ended { self.required.renewal } else { self.required.quantity + self.kept };
         let purchased = pool.purchased_at(at);
         let withheld = state.withdrawn(pool, at).total().min(required.saturating_sub(purchased));
         (purchased + withheld).cast_signed() - required.cast_signed()

@@ -1,7 +1,7 @@
 //! How many licenses a pool needs. All purchase advice starts here; `docs/reference/demand.md` has the method.
 
-use super::limits::LONGEST_START;
-use super::records::Sequel;
+mod without_lease;
+
 use super::{PoolDay, Pressure, RecordedTerm};
 use crate::allocation::RuleKind;
 use crate::basics::{LicenseId, Millis, VirtualAccountId};
@@ -13,7 +13,7 @@ use std::cell::LazyCell;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The days that count for a license without a lease, and for the effect of a rule.
+/// The days that count for the effect of a rule.
 const WEEK: u64 = 7;
 const YEAR: u64 = 365;
 
@@ -25,17 +25,23 @@ pub struct Requirement {
     pub quantity: u64,
     /// What is needed once a term has ended: `busy_season`, or all that is held if the record of the term is short.
     pub renewal: u64,
-    /// What was needed on [`Self::RENEWAL_DAYS`] of the `renewal_period`. At least `quantity`.
+    /// The highest need of the `renewal_period`, up to what is held. For floating seats, it is more than that if more
+    /// were needed on [`Self::RENEWAL_DAYS`]. At least `quantity`.
     pub busy_season: u64,
     /// The records cannot tell how many more are needed.
     pub is_lower_bound: bool,
     /// The record is too short to call any license spare.
     pub is_early: bool,
-    /// For floating seats: the need of each day from `first_day` until today, beyond what substitutes are needed for.
+    /// The need of each day from `first_day` until today. For floating seats, it is beyond what substitutes are needed
+    /// for. Other licenses have only the last week.
     pub daily: Vec<u64>,
     pub first_day: u64,
-    /// The days, up to today, from which `renewal` is taken. 0 unless the license is floating.
+    /// The days, up to today, from which `renewal` is taken.
     pub renewal_period: u64,
+    /// Without a lease: the last day with the highest need of that period, and its need.
+    pub busiest_day: Option<(u64, u64)>,
+    /// Without a lease: what the last week has needed. `quantity` is more only if a renewal is overdue.
+    pub recent_need: u64,
     /// All recorded days of that period are in the term that expires.
     pub is_of_term: bool,
     /// The requests that met a shortage in the last [`Self::DAYS`], and today.
@@ -57,7 +63,7 @@ impl Requirement {
     /// on two days in UTC, and must not count.
     pub const DAYS: u64 = 30;
     pub const BUY_DAYS: usize = 3;
-    /// A renewal covers the need of this many days. A record with as many days of use is no longer short.
+    /// A renewal adds seats for the need of this many days. A record with as many days of use is no longer short.
     pub const RENEWAL_DAYS: usize = 5;
     /// The need of a day is certain if the records can tell this share of its requests from retries.
     pub const PERCENT: u64 = 99;
@@ -88,6 +94,16 @@ fn needed_on(days: usize, daily: &[u64]) -> u64 {
     *daily.to_vec().select_nth_unstable_by_key(days - 1, |need| Reverse(*need)).1
 }
 
+/// From the start of a term until today.
+fn days_of_term(term: Option<RecordedTerm>, today: u64) -> u64 {
+    term.map_or(0, |term| (today + 1).saturating_sub(term.start.0 / Millis::DAY))
+}
+
+/// For how many days a renewal looks back.
+fn renewal_period(term: Option<RecordedTerm>, today: u64) -> u64 {
+    days_of_term(term, today).clamp(YEAR, HISTORY_DAYS)
+}
+
 impl State {
     /// The licenses of which a virtual account may need more than it has, or that rules have kept from somebody.
     #[must_use]
@@ -95,12 +111,29 @@ impl State {
         let short = self.pools(va).filter(|pool| pool.shortages > 0 || pool.needed() > 0 || pool.expired().is_some());
         let awaited = self.awaited_pools().filter(|pool| pool.0 == va).map(|pool| pool.1);
         let full = self.pools(va).filter(|pool| self.has_been_full(pool));
-        short
+        let mut strained: BTreeSet<_> = short
             .chain(full)
             .map(|pool| pool.license)
             .chain(awaited)
             .chain(self.demand_totals(va).map(|totals| totals.license))
-            .collect()
+            .collect();
+        // A pool without terms is removed when its last license is released, and its count of shortages with it.
+        for license in self.licenses_with_usage(va) {
+            if !strained.contains(&license) && self.was_short_lately(va, license) {
+                strained.insert(license);
+            }
+        }
+        strained
+    }
+
+    /// Whether a shortage has begun, changed or ended in the last [`Requirement::DAYS`].
+    fn was_short_lately(&self, va: VirtualAccountId, license: LicenseId) -> bool {
+        let since = (self.today() + 1).saturating_sub(Requirement::DAYS);
+        // Most pools seldom change, and need not be unpacked.
+        if self.pool(va, license).and_then(|pool| pool.last_day).is_some_and(|last| last.day < since) {
+            return false;
+        }
+        self.usage_days(va, license).iter().any(|day| day.day >= since && day.lowest < 0)
     }
 
     #[must_use]
@@ -108,9 +141,19 @@ impl State {
         if license.policy.lease_seconds > 0 {
             return self.floating_requirement(va, license.id);
         }
-        let now = self.pool(va, license.id).map_or(0, |pool| pool.in_use + pool.unmet_by_shortage);
-        let quantity = now.max(self.recurring_peak(va, license.id));
-        Requirement { quantity, renewal: quantity, busy_season: quantity, ..Requirement::default() }
+        self.requirement_without_lease(va, license)
+    }
+
+    /// The purchased licenses, and the expired ones that can still be renewed.
+    fn renewable(&self, pool: &Pool) -> u64 {
+        pool.held().saturating_sub(self.withdrawn(pool, pool.evaluated).total()).max(pool.purchased)
+    }
+
+    /// The most that a single busy day keeps in a renewal. A customer who has renewed fewer has decided.
+    fn retained(&self, pool: &Pool) -> u64 {
+        let goes_on = |ended: &Term| ended.series != 0 && pool.continues(ended.series, pool.evaluated);
+        let is_renewed = pool.expired().is_some_and(|(end, _)| pool.ending_at(end).all(goes_on));
+        if is_renewed { pool.purchased } else { self.renewable(pool) }
     }
 
     /// The floating licenses that can stand in for this one.
@@ -124,8 +167,7 @@ impl State {
         let today = self.today();
         let pool = self.pool(va, license);
         let term = pool.and_then(|pool| self.recorded_term(pool));
-        let days_of_term = term.map_or(0, |term| (today + 1).saturating_sub(term.start.0 / Millis::DAY));
-        let renewal_period = days_of_term.clamp(YEAR, HISTORY_DAYS);
+        let renewal_period = renewal_period(term, today);
         let [joint, of_lenders] = self.daily_needs(va, license, (today + 1).saturating_sub(renewal_period));
         // A license and its substitutes seldom peak together, so it needs only what it adds to their joint pool.
         let beyond_lenders = |statistic: fn(&[u64]) -> u64, period| {
@@ -140,24 +182,21 @@ impl State {
             days_of_use < Requirement::RENEWAL_DAYS && joint.len() - days_before_use < Requirement::DAYS as usize;
 
         let purchased = pool.map_or(0, |pool| pool.purchased);
-        let withdrawn = pool.map_or(0, |pool| self.withdrawn(pool, pool.evaluated).total());
-        let renewable = pool.map_or(0, Pool::held).saturating_sub(withdrawn).max(purchased);
-        // A few days of use prove no purchase, but neither that the seats of those days are spare.
-        let highest_covered = beyond_lenders(|daily| needed_on(1, daily), renewal_period).min(renewable);
-        let busy_season = match days_of_use < Requirement::RENEWAL_DAYS {
-            true => highest_covered,
-            false => beyond_lenders(|daily| needed_on(Requirement::RENEWAL_DAYS, daily), renewal_period),
-        };
+        let renewable = pool.map_or(0, |pool| self.renewable(pool));
+        let retained = pool.map_or(0, |pool| self.retained(pool));
+        // One busy day proves no purchase, but neither that its seats are spare. That holds however many quiet days
+        // there are, or a further quiet day would lower the advice.
+        let highest_covered = beyond_lenders(|daily| needed_on(1, daily), renewal_period).min(retained);
+        let recurring = beyond_lenders(|daily| needed_on(Requirement::RENEWAL_DAYS, daily), renewal_period);
+        let busy_season = highest_covered.max(recurring);
         let mut quantity = beyond_lenders(for_purchase, Requirement::DAYS);
         if is_early {
             quantity = quantity.max(highest_covered);
         }
         let mut renewal = busy_season.max(quantity);
-        if let Some((pool, recorded)) = pool.zip(term).filter(|(_, recorded)| recorded.is_short()) {
-            // A customer who has let an unused term expire, or has renewed fewer, has decided.
-            let goes_on = |ended: &Term| ended.series != 0 && pool.continues(ended.series, pool.evaluated);
-            let is_decided = days_of_use == 0 || pool.ending_at(recorded.end).all(goes_on);
-            renewal = renewal.max(if is_decided { purchased } else { renewable });
+        if term.is_some_and(|recorded| recorded.is_short()) {
+            // A customer who has let an unused term expire has decided.
+            renewal = renewal.max(if days_of_use == 0 { purchased } else { retained });
         }
         // The renewal is overdue, perhaps in a quiet month.
         if renewable > purchased && renewal > purchased {
@@ -171,11 +210,13 @@ impl State {
             busy_season: busy_season.max(quantity),
             is_lower_bound: self.ambiguous_days(va, license) >= Requirement::BUY_DAYS,
             is_early,
-            is_of_term: daily.len() as u64 <= days_of_term,
+            is_of_term: daily.len() as u64 <= days_of_term(term, today),
             daily_peaks: recent_needs.filter(|(_, need)| *need > 0).collect(),
             first_day: today + 1 - daily.len() as u64,
             daily,
             renewal_period,
+            busiest_day: None,
+            recent_need: 0,
             denials: recent().map(|summary| summary.denials).sum(),
             denials_today: self.pool_days.row(&(va, license, today)).map_or(0, |summary| summary.denials),
             requests: recent().map(PoolDay::requests).sum(),
@@ -237,33 +278,6 @@ impl State {
         summaries
             .filter(|summary| ambiguous(summary.day) * 100 > summary.requests() * (100 - Requirement::PERCENT))
             .count()
-    }
-
-    /// Products that return a license without a lease each evening still need it. This is the highest such demand on
-    /// two days of the last week, because a single peak can be the replacement of a device.
-    fn recurring_peak(&self, va: VirtualAccountId, license: LicenseId) -> u64 {
-        let since = Millis(self.now().0.saturating_sub(WEEK * Millis::DAY));
-        let Some(pool) = self.pool(va, license) else { return 0 };
-        let mut peaks = BTreeMap::new();
-        let mut at_midnight = 0;
-        for day in self.usage_days(va, license) {
-            if day.day >= since.0 / Millis::DAY && day.peak > day.in_use.max(at_midnight) {
-                let was_covered = day.lowest >= 0 && pool.expired().is_none();
-                peaks.insert(day.day, if was_covered { day.peak.min(pool.purchased) } else { day.peak });
-            }
-            at_midnight = day.in_use;
-        }
-        for record in self.pool_denials(va, license).rev().take_while(|record| record.at >= since) {
-            let is_failed_start =
-                matches!(record.sequel, Sequel::NextStart { after, .. } if after < record.at.plus(LONGEST_START));
-            if is_failed_start && record.reason.is_shortage() {
-                let peak = peaks.entry(record.at.0 / Millis::DAY).or_default();
-                *peak = record.pool_demand.max(*peak);
-            }
-        }
-        let mut peaks = Vec::from_iter(peaks.into_values());
-        peaks.sort_by_key(|peak| Reverse(*peak));
-        peaks.get(1).copied().unwrap_or(0)
     }
 
     /// The cap or reservation in force that has denied or delayed the most requests in the last week, with their number.

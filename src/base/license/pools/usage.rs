@@ -1,6 +1,7 @@
 //! Usage over time, also for days without changes, and for several pools together.
 
 use super::UsageDay;
+use super::usage_days::Departure;
 use crate::basics::{LicenseId, VirtualAccountId};
 use crate::state::State;
 use std::collections::BTreeSet;
@@ -59,6 +60,11 @@ impl State {
             last.append_to(&mut days);
         }
         days
+    }
+
+    /// The use that has left a pool with removed or transferred products, oldest first.
+    pub(crate) fn departures(&self, va: VirtualAccountId, license: LicenseId) -> &[Departure] {
+        self.usage.get(&(va, license)).map(|history| history.departures.as_slice()).unwrap_or_default()
     }
 
     fn first_usage_day(&self, va: VirtualAccountId, license: LicenseId) -> Option<u64> {

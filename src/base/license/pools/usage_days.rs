@@ -110,6 +110,14 @@ impl Pool {
     }
 }
 
+/// The use that has left a pool on one day, because an administrator removed or transferred products.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Departure {
+    /// Days since the Unix epoch.
+    pub day: u64,
+    pub count: u64,
+}
+
 /// The finished days on which the pool changed, oldest first. At most [`MAX_USAGE_DAYS`].
 ///
 /// There can be 100,000 pools, so a day needs only about three bytes: a bit for each number that is not as expected
@@ -119,11 +127,13 @@ pub struct UsageHistory {
     pub va: VirtualAccountId,
     pub license: LicenseId,
     packed: Box<[u8]>,
+    /// Oldest first, and at most [`MAX_USAGE_DAYS`]. Empty for floating seats, and before data version 12.
+    pub(super) departures: Vec<Departure>,
 }
 
 impl UsageHistory {
     pub fn new(va: VirtualAccountId, license: LicenseId) -> Self {
-        Self { va, license, packed: Box::default() }
+        Self { va, license, packed: Box::default(), departures: Vec::new() }
     }
 
     pub fn days(&self) -> impl Iterator<Item = UsageDay> + '_ {
@@ -149,12 +159,25 @@ impl UsageHistory {
         self.store(days);
     }
 
+    pub(super) fn note_departure(&mut self, day: u64, count: u64) {
+        match self.departures.last_mut() {
+            Some(last) if last.day == day => last.count += count,
+            _ => self.departures.push(Departure { day, count }),
+        }
+        if self.departures.len() > MAX_USAGE_DAYS {
+            self.departures.remove(0);
+        }
+    }
+
     /// Removes the days after `today`. If the pool was removed on one of them, it counts as removed today.
     pub(crate) fn end_on(&mut self, today: u64, is_removed: bool) {
         let mut days: Vec<UsageDay> = self.days().collect();
         let later = days.split_off(days.partition_point(|day| day.day <= today));
         if is_removed && let Some(last) = later.last() {
             last.quiet(today).append_to(&mut days);
+        }
+        for departure in &mut self.departures {
+            departure.day = departure.day.min(today);
         }
         self.store(days);
     }

@@ -86,7 +86,7 @@ impl Advice<'_> {
             return None;
         }
         let covered = format!("the record covers {} of {} days", number(term.recorded_days), number(term.days));
-        Some(if term.is_short() || self.is_early() { covered + ", too few to advise fewer seats" } else { covered })
+        Some(if term.is_short() { covered + ", too few to advise fewer seats" } else { covered })
     }
 
     /// The latest start of a seat history that is younger than the days which a purchase counts.

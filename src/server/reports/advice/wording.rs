@@ -2,7 +2,7 @@
 
 use super::{Advice, Claim, Expiry};
 use crate::{Position, Trend};
-use license::{MAX_MESSAGE, Requirement, VendorAdvice};
+use license::{MAX_MESSAGE, Millis, Requirement, VendorAdvice};
 use web::view::counted;
 
 /// How many virtual accounts a sentence gives figures for.
@@ -124,13 +124,31 @@ impl Advice<'_> {
     }
 
     fn present_need(&self) -> String {
-        let required = self.required();
-        let now = self.sum(|one| one.holding.pool.in_use + one.holding.pool.unmet_by_shortage);
-        if required > now && !self.is_floating() {
-            format!("products needed {required} on several days of the last week")
-        } else {
-            format!("products need {required}")
+        if self.is_floating() {
+            return format!("products need {}", self.required());
         }
+        let now = self.sum(|one| one.holding.pool.in_use + one.holding.pool.unmet_by_shortage);
+        let recent = self.sum(|one| one.required.recent_need);
+        let mut text = match recent > now {
+            true => format!("products needed {recent} in the last week, and need {now} now"),
+            false => format!("products need {now}"),
+        };
+        text.extend(self.busiest_days());
+        text
+    }
+
+    /// For a license without a lease: the earlier peak on which the advice rests, if the last week does not explain it.
+    fn busiest_days(&self) -> Option<String> {
+        let is_busier = |one: &Position<'_>| one.required.busy_season > one.required.recent_need;
+        if self.to_renew == 0 || !self.here.iter().any(is_busier) {
+            return None;
+        }
+        let highest = self.sum(|one| one.required.busiest_day.map_or(0, |(_, need)| need));
+        let when = match &self.here[..] {
+            [only] => Millis(only.required.busiest_day?.0 * Millis::DAY).day(),
+            _ => "the busiest days of the virtual accounts".to_owned(),
+        };
+        Some(format!(", and needed up to {highest} on {when}"))
     }
 
     /// As in "needed 9 seats or more on 22 days of this term".
@@ -186,7 +204,7 @@ impl Advice<'_> {
         let purchased = self.purchased();
         if matches!(beside, Beside::OrderAndUsage | Beside::Expiry) {
             let in_use = self.sum(|one| one.holding.pool.in_use);
-            if self.is_floating() || self.required() != in_use {
+            if self.is_floating() || self.required() != in_use || self.busiest_days().is_some() {
                 return Some(evidence);
             }
             let is_withdrawn = self.sum(|one| one.withheld) > 0;

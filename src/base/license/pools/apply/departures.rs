@@ -1,0 +1,42 @@
+//! Tells the use that has left a pool for good from a release, after which the product still needs its licenses.
+
+use crate::basics::{InstanceId, Millis};
+use crate::pools::UsageHistory;
+use crate::state::{Apply, Done};
+
+impl Apply<'_> {
+    /// Runs the `effect` with which an administrator removes or transfers a product, and records by how much it has
+    /// lowered the use of each license without a lease.
+    pub fn with_departure(&mut self, id: InstanceId, effect: impl FnOnce(&mut Self) -> Done) -> Done {
+        if !self.state.is_upgraded() {
+            return effect(self);
+        }
+        let mut before = Vec::new();
+        if let Some(instance) = self.state.instance(id) {
+            for &(license, _) in instance.usage.iter() {
+                if self.state.license(license).is_some_and(|known| known.policy.lease_seconds == 0)
+                    && let Some(pool) = self.state.pool(instance.va, license)
+                    && let Some(last_day) = pool.last_day
+                {
+                    before.push((instance.va, license, pool.in_use, last_day));
+                }
+            }
+        }
+        let outcome = effect(self)?;
+        let today = self.now.0 / Millis::DAY;
+        for (va, license, in_use, last_day) in before {
+            let count = in_use.saturating_sub(self.state.in_use(va, license));
+            if count == 0 {
+                continue;
+            }
+            // A history is never without a day.
+            let new_history = || {
+                let mut history = UsageHistory::new(va, license);
+                history.add(last_day);
+                history
+            };
+            self.state.usage.edit_or((va, license), new_history, self.changes).note_departure(today, count);
+        }
+        Ok(outcome)
+    }
+}
