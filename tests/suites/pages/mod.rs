@@ -7,6 +7,7 @@ mod clarity;
 mod clock;
 mod evidence;
 mod exports;
+mod figures;
 mod forms;
 mod help;
 mod inputs;
