@@ -216,7 +216,7 @@ impl Report {
         Self {
             name: "position",
             title: "License position",
-            about: "Licenses purchased and in use at the end of a day (UTC), as evidence for an audit.",
+            about: "Licenses purchased and in use at the end of a day (UTC), as evidence for an audit. Denied requests are unmet demand, and do not affect compliance.",
             table: |scope, asked, _| licenses::position(scope, asked),
             gaps: licenses::position_gaps,
             ..Self::PLAIN

@@ -118,6 +118,7 @@ pub(crate) fn position(scope: &Scope<'_>, asked: &Asked) -> Table {
         numbers("Substitution").detail(),
         numbers("Balance"),
         column("Status"),
+        numbers("Unmet"),
     ];
     let day = day(scope, asked, "until");
     let future = machine::parse_date(asked.filter("until")) > Some(scope.state.now());
@@ -132,9 +133,9 @@ pub(crate) fn position(scope: &Scope<'_>, asked: &Asked) -> Table {
         Some((held, then))
     });
     let table = Table::indexed(asked, &columns, positions, |(held, then)| {
-        let is_today = day == scope.state.now().0 / Millis::DAY;
-        let license = scope.state.license(held.license).filter(|_| is_today);
-        let is_blocked = license.is_some_and(|license| scope.state.denies_every_start(held.va, license));
+        // The unmet demand of earlier days is not kept.
+        let is_today = day == scope.state.today();
+        let unmet = is_today.then(|| scope.state.pool(held.va, held.license).map_or(0, |pool| pool.unmet));
         cells![
             held.license_link(scope.state),
             held.tag,
@@ -144,7 +145,8 @@ pub(crate) fn position(scope: &Scope<'_>, asked: &Asked) -> Table {
             then.in_use,
             Cell::from(then.substitution).class("neutral"),
             then.balance(),
-            status(then.balance() < 0 || is_blocked)
+            status(then.balance() < 0),
+            unmet
         ]
     });
     table.search(SEARCH).empty(NONE).input("until", "Date", "date")

@@ -342,8 +342,8 @@ async fn reports_have_exact_numbers_over_several_days() {
         scene.ask(&[("regid.base", 16 + 2 * day)]);
     }
     let reports: [(&str, &[&str]); 10] = [
-        ("position?", &["Base,regid.base,TEST / TEST2,2026-12-02,100,51,0,49,In Compliance"]),
-        ("position?until=2026-11-26", &["Base,regid.base,TEST / TEST2,2026-11-26,100,39,0,61,In Compliance"]),
+        ("position?", &["Base,regid.base,TEST / TEST2,2026-12-02,100,51,0,49,In Compliance,0"]),
+        ("position?until=2026-11-26", &["Base,regid.base,TEST / TEST2,2026-11-26,100,39,0,61,In Compliance,"]),
         ("position?until=2026-11-22", &[]),
         ("position?until=2030-01-01", &[]),
         // Ten days are too few for a trend.

@@ -194,7 +194,7 @@ async fn a_deletion_erases_no_history_and_shows_it_to_nobody_new() {
     gui.done(Command::DeleteVirtualAccount { va: *lab });
     let namesake = gui.done(Command::CreateVirtualAccount { account: *account, name: "TEST2".into() });
     let position = "position?until=2026-11-23&q=TEST2";
-    let row = ["CAD,CAD,TEST / TEST2 (deleted 2026-11-24),2026-11-23,0,7,0,-7,Out of Compliance"];
+    let row = ["CAD,CAD,TEST / TEST2 (deleted 2026-11-24),2026-11-23,0,7,0,-7,Out of Compliance,"];
     assert_eq!(scene.rows("ann", position).await, row);
     assert_eq!(scene.rows("ann", &format!("{position}&va={namesake}")).await, [""; 0]);
     scene.get("ann", "/reports/use-by-day").await.says("2026-11-23 CAD TEST / TEST2 (deleted 2026-11-24) 0 7 7 -7");

@@ -37,9 +37,9 @@ pub struct Life {
     positions: Vec<Vec<BTreeMap<String, String>>>,
 }
 
-/// Only today's report knows whether an unused license denies every start.
+/// Only today's report has the unmet demand.
 fn lasting(mut position: Vec<BTreeMap<String, String>>) -> Vec<BTreeMap<String, String>> {
-    position.iter_mut().filter(|row| row["In Use"] == "0").for_each(|row| _ = row.remove("Status"));
+    position.iter_mut().for_each(|row| _ = row.remove("Unmet"));
     position
 }
 

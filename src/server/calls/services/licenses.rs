@@ -208,10 +208,6 @@ fn pools_with_usage(view: View<'_>, asked: UsageRequest) -> Result<Vec<(VirtualA
     Ok(vas.map(|va| (va, license)).collect())
 }
 
-fn is_short(state: &State, license: &license::License, pool: &license::Pool) -> bool {
-    pool.balance() < 0 || state.denies_every_start(pool.va, license)
-}
-
 fn usage_day(total: &UsageTotal) -> UsageDay {
     UsageDay {
         date: date(Millis(total.day * Millis::DAY)),
@@ -259,7 +255,7 @@ impl Row for LicenseRow<'_> {
             "substitution" => Value::Number(pool.substitution.into()),
             "balance" => Value::Number(pool.balance().into()),
             "status" => {
-                let status = status(is_short(self.state, license, pool));
+                let status = status(pool.balance() < 0);
                 Value::Word(status.into(), status.as_str_name())
             }
             "labels" => (&license.labels).into(),
@@ -284,7 +280,6 @@ fn alerts<'a>(state: &'a State, pool: &'a license::Pool) -> impl Iterator<Item =
 }
 
 fn message(state: &State, license: &license::License, va: &license::VirtualAccount, pool: &license::Pool) -> License {
-    let short = is_short(state, license, pool);
     License {
         id: license.id.0,
         license: license.name.clone(),
@@ -298,7 +293,7 @@ fn message(state: &State, license: &license::License, va: &license::VirtualAccou
         in_use: pool.in_use,
         substitution: pool.substitution,
         balance: pool.balance(),
-        status: status(short).into(),
+        status: status(pool.balance() < 0).into(),
         labels: license.labels.clone(),
         alerts: alerts(state, pool).map(str::to_owned).collect(),
         out_of_compliance_since: time(pool.out_of_compliance_since),

@@ -168,24 +168,24 @@ impl LicensePage {
     }
 }
 
-/// Whether the usage is covered, and the state of the terms if none of them is active.
+/// Whether the usage is covered, the state of the terms if none of them is active, and whether products were denied.
 fn badges(pools: &[proto::admin::License]) -> impl Iterator<Item = Badge> {
     let has = |status| pools.iter().flat_map(|one| &one.terms).any(|term| term.status() == status);
-    let compliance = if pools.iter().any(|one| one.balance < 0) {
-        Badge(Tone::Bad, "Out of Compliance")
-    } else {
-        Badge(Tone::Good, "In Compliance")
-    };
     let terms = [TermStatus::Suspended, TermStatus::Active, TermStatus::Expired, TermStatus::NotStarted];
     let inactive = match terms.into_iter().find(|status| has(*status)) {
         None | Some(TermStatus::Active) => None,
         Some(status) => Some(Badge(Tone::Bad, badge(status).1)),
     };
-    let is_denied = pools.iter().any(|one| one.unmet > 0);
-    let denied = is_denied.then_some(Badge(Tone::Bad, "Requests denied"));
-    // A license that products cannot get is not shown as healthy.
-    let is_misleading = compliance.0 == Tone::Good && (is_denied || inactive.is_some());
-    [(!is_misleading).then_some(compliance), inactive, denied].into_iter().flatten()
+    let unmet = pools.iter().any(|one| one.unmet > 0).then_some(Badge(Tone::Bad, "Unmet demand"));
+    let compliance = if pools.iter().any(|one| one.balance < 0) {
+        Badge(Tone::Bad, "Out of Compliance")
+    } else if unmet.is_some() || inactive.is_some() {
+        // A license that products cannot get must not look healthy.
+        Badge(Tone::Plain, "In Compliance")
+    } else {
+        Badge(Tone::Good, "In Compliance")
+    };
+    [Some(compliance), inactive, unmet].into_iter().flatten()
 }
 
 fn figures(pools: &[proto::admin::License], advice: &PurchaseAdvice) -> Vec<(&'static str, Cell)> {
@@ -194,6 +194,7 @@ fn figures(pools: &[proto::admin::License], advice: &PurchaseAdvice) -> Vec<(&'s
     let occasional = [
         ("Reserved", sum(|one| one.reserved), ""),
         ("Waiting", sum(|one| one.waiting), ""),
+        ("Unmet", sum(|one| one.unmet), "short"),
         ("Missing", sum(|one| one.balance.min(0).unsigned_abs()), "short"),
         ("To Buy", advice.to_buy, "short"),
         ("To Renew", advice.to_renew, ""),

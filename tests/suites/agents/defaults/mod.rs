@@ -152,7 +152,7 @@ impl Year {
             let is_announced = subscription.is_refunded || self.announced.iter().any(is_warning);
             assert!(is_announced, "an alert has named the date in time: {context}");
             assert!(said.contains("Ask your license administrator"), "the denial says what to do: {context}");
-            assert_ne!(self.site.status(tag), "in-compliance", "{context}");
+            assert!(!self.site.looks_healthy(tag), "{context}");
             *denials += 1;
         }
         *is_stopped = !has_worked;

@@ -143,8 +143,11 @@ impl Site {
         alerts.as_array().unwrap().iter().map(|alert| (text(alert, "kind"), text(alert, "message"))).collect()
     }
 
-    pub fn status(&self, tag: &str) -> String {
-        text(&self.json(&format!("license show {tag}"))["licenses"][0], "status")
+    /// Whether the license is in compliance, and has neither unmet demand nor an alert.
+    pub fn looks_healthy(&self, tag: &str) -> bool {
+        let shown = self.json(&format!("license show {tag}"));
+        let pool = &shown["licenses"][0];
+        text(pool, "status") == "in-compliance" && pool["unmet"] == 0 && pool["alerts"][0].is_null()
     }
 
     /// Whether a product on a new desktop can register. It leaves no instance.
