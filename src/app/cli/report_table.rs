@@ -15,7 +15,8 @@ use serde_json::{Number, Value};
 #[command(after_help = "Examples:
   licraft report show
   licraft report show order-list --csv
-  licraft report show pool-size --search SOLVER --seats 25
+  licraft report show use-by-day --license SOLVER --csv
+  licraft report show pool-size --license SOLVER --seats 25
   licraft report show seat-use --by group --from 2030-01-01 --until 2030-01-31
   licraft report show seat-history --license SOLVER --at 2030-01-31T14:30Z")]
 pub struct Args {
@@ -34,7 +35,7 @@ pub struct Args {
     /// For pool-size: also estimate a pool of this size.
     #[arg(long, value_name = "N", requires = "name")]
     seats: Option<u64>,
-    /// For seat-history, use-by-hour and denials: only the license with this tag.
+    /// Only the license with exactly this tag or name.
     #[arg(long, value_name = "LICENSE", requires = "name")]
     license: Option<String>,
     /// For seat-use: sum by user, group, label or virtual-account. For changes: who made them.

@@ -59,7 +59,7 @@ pub struct Chart {
 /// The charts of a report: the licenses with the highest use.
 pub struct Charts {
     pub shown: Vec<Chart>,
-    /// How many match the search and were in use.
+    /// How many match the filters and were in use.
     pub total: usize,
 }
 
@@ -73,7 +73,7 @@ impl Charts {
 
 pub(crate) fn forecast(scope: &Scope<'_>, asked: &Asked) -> Charts {
     let search = proto::folded(&asked.search);
-    let found = forecasts(scope).into_iter().filter(|Forecast { advice, .. }| {
+    let found = forecasts(scope, asked).into_iter().filter(|Forecast { advice, .. }| {
         let account = scope.state.account_name(advice.license.account).unwrap_or_default();
         [links::license_name(advice.license), &advice.license.tag, account]
             .iter()
@@ -99,7 +99,7 @@ pub(crate) fn use_by_day(scope: &Scope<'_>, asked: &Asked) -> Charts {
     let (first, last) = (first_day(scope, asked), day(scope, asked, "until"));
     let days = |held: &Held<'_>| scope.state.usage([(held.va, held.license)], first..=last);
     let peak = |held: &Held<'_>| days(held).iter().map(|day| day.peak).max().unwrap_or(0);
-    let found = scope.searched(&asked.search).into_iter().map(|held| (peak(&held), held));
+    let found = super::use_by_day::pools(scope, asked).into_iter().map(|held| (peak(&held), held));
     Charts::of(found.collect(), |held| {
         let days = days(&held);
         let highest = days.iter().min_by_key(|day| Reverse(day.peak))?;

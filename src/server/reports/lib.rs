@@ -10,12 +10,14 @@ pub mod denials;
 pub mod erasure;
 mod forecast;
 mod history;
+mod license_filter;
 mod licenses;
 pub mod links;
 mod pool_size;
 mod products;
 mod seat_history;
 mod seats;
+mod use_by_day;
 mod use_by_hour;
 
 pub use advice::{Advice, Beside, Claim, Expiry};
@@ -219,6 +221,7 @@ impl Report {
             about: "Licenses purchased and in use at the end of a day (UTC), as evidence for an audit. Denied requests are unmet demand, and do not affect compliance.",
             table: |scope, asked, _| licenses::position(scope, asked),
             gaps: licenses::position_gaps,
+            check: license_filter::check,
             ..Self::PLAIN
         },
         Self {
@@ -227,15 +230,17 @@ impl Report {
             about: "The order list, plus what steady growth and expiring terms add. A trend needs four weeks of use.",
             table: |scope, asked, _| licenses::forecast(scope, asked),
             charts: Some(charts::forecast),
+            check: license_filter::check,
             ..Self::PLAIN
         },
         Self {
             name: "use-by-day",
             title: "Usage by day",
-            about: "Peak usage and the purchased quantity, for each day (UTC) with a change.",
-            table: |scope, asked, _| licenses::use_by_day(scope, asked),
+            about: "Peak usage and the purchased quantity, for each day (UTC).",
+            table: |scope, asked, _| use_by_day::table(scope, asked),
             charts: Some(charts::use_by_day),
-            gaps: licenses::use_by_day_gaps,
+            gaps: use_by_day::gaps,
+            check: license_filter::check,
             ..Self::PLAIN
         },
         Self {
@@ -288,6 +293,7 @@ impl Report {
             about: pool_size::ABOUT,
             table: |scope, asked, _| pool_size::report(scope, asked),
             gaps: pool_size::ignored_rules,
+            check: license_filter::check,
             ..Self::PLAIN
         },
         Self {

@@ -2,10 +2,9 @@
 
 use super::demand::Denied;
 use super::forecast::HORIZON;
-use super::history::Held;
+use super::license_filter::{self, LicenseFilter};
 use super::{Advice, Beside, Ending, Forecast, Holding, Scope, Trend, links};
 use license::Millis;
-use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use web::cell::Cell;
 use web::cells;
@@ -95,15 +94,11 @@ pub(crate) fn position_gaps(scope: &Scope<'_>, asked: &Asked) -> Vec<String> {
     scope.usage_gaps(day(scope, asked, "until"))
 }
 
-pub(crate) fn use_by_day_gaps(scope: &Scope<'_>, asked: &Asked) -> Vec<String> {
-    scope.usage_gaps(first_day(scope, asked))
-}
-
-fn date(day: u64) -> Cell {
+pub(crate) fn date(day: u64) -> Cell {
     Cell::from(machine::date(Millis(day * Millis::DAY))).class("whole")
 }
 
-const fn status(is_short: bool) -> Badge {
+pub(crate) const fn status(is_short: bool) -> Badge {
     if is_short { Badge(Tone::Bad, "Out of Compliance") } else { Badge(Tone::Good, "In Compliance") }
 }
 
@@ -122,8 +117,9 @@ pub(crate) fn position(scope: &Scope<'_>, asked: &Asked) -> Table {
     ];
     let day = day(scope, asked, "until");
     let future = machine::parse_date(asked.filter("until")) > Some(scope.state.now());
-    let all = scope.with_history();
-    let positions = all.iter().filter(|_| !future).filter_map(|held| {
+    let filter = LicenseFilter::of(scope, asked);
+    let all = if future { Vec::new() } else { scope.with_history() };
+    let positions = all.iter().filter(|held| filter.matches(held.tag, held.name)).filter_map(|held| {
         let then = scope
             .state
             .usage_days(held.va, held.license)
@@ -149,18 +145,19 @@ pub(crate) fn position(scope: &Scope<'_>, asked: &Asked) -> Table {
             unmet
         ]
     });
-    table.search(SEARCH).empty(NONE).input("until", "Date", "date")
+    license_filter::offered(table, scope).search(SEARCH).empty(NONE).input("until", "Date", "date")
 }
 
-/// For each license that is purchased or required, by name.
-pub(crate) fn forecasts<'a>(scope: &Scope<'a>) -> Vec<Forecast<'a>> {
+/// For each chosen license that is purchased or required, by name.
+pub(crate) fn forecasts<'a>(scope: &Scope<'a>, asked: &Asked) -> Vec<Forecast<'a>> {
     let state = scope.state;
     let strained = scope.vas.iter().flat_map(|(_, va)| state.strained_licenses(va.id));
     let groups: BTreeSet<_> =
         scope.holdings().map(|one| one.license.id).chain(strained).map(|id| state.group(&id)[0]).collect();
     let firsts = groups.into_iter().filter_map(|id| state.license(id));
     let mut all = Vec::from_iter(firsts.flat_map(|first| Forecast::of_group(scope, first, scope.place)));
-    all.retain(|one| !one.advice.here.is_empty());
+    let filter = LicenseFilter::of(scope, asked);
+    all.retain(|one| !one.advice.here.is_empty() && filter.has(one.advice.license));
     all.sort_by_cached_key(|one| proto::natural(&one.advice.license.name));
     all
 }
@@ -180,70 +177,29 @@ pub(crate) fn forecast(scope: &Scope<'_>, asked: &Asked) -> Table {
         numbers("To buy"),
         sentences("Reason"),
     ];
-    let rows = forecasts(scope).into_iter().map(|Forecast { advice, trend, to_buy: [soon, later], runs_out }| {
-        let out = if has_run_out(&advice) {
-            Cell::from("now").class("short")
-        } else {
-            runs_out.map(|at| date(at.0 / Millis::DAY)).into()
-        };
-        let reason = |beside| format!("{} {}.", advice.sentence_beside(beside), trend.outlook(HORIZON));
-        cells![
-            links::license(advice.license).searched_by(&advice.license.tag),
-            scope.account_link(Some(advice.license.account)),
-            advice.purchased(),
-            advice.sum(|one| one.holding.pool.in_use),
-            trend.per_day.map(|_| trend.use_in(Trend::DAYS)),
-            out,
-            soon,
-            later,
-            advice.sum(|one| one.holding.pool.unmet_by_shortage),
-            Cell::from(advice.to_buy).class("strong"),
-            advice.with_link(Cell::from(reason(Beside::Nothing)).shown_as(&reason(Beside::OrderAndUsage)))
-        ]
-    });
-    Table::of(asked, &columns, rows).search(SEARCH).empty(NONE)
-}
-
-pub(crate) fn use_by_day(scope: &Scope<'_>, asked: &Asked) -> Table {
-    let columns = [
-        column("Day"),
-        column("License"),
-        column("Virtual Account"),
-        numbers("Purchased"),
-        numbers("Peak"),
-        numbers("At the end").detail(),
-        numbers("Lowest Balance"),
-        column("Status"),
-    ];
-    let (first, last) = (first_day(scope, asked), day(scope, asked, "until"));
-    let days_of = |held: &Held<'_>| {
-        let days = scope.state.usage_days(held.va, held.license);
-        // The first day has a row even without a change.
-        let before = days.iter().rfind(|day| day.day <= first);
-        let before = before.filter(|day| day.day < first && day.purchased + day.in_use > 0).map(|day| day.quiet(first));
-        before.into_iter().chain(days).filter(move |day| (first..=last).contains(&day.day))
-    };
-    let all = scope.searched(&asked.search);
-    // The state keeps the days packed. Unpacked, those of all pools would be many times as large.
-    let rows = all.iter().enumerate().flat_map(|(pool, held)| days_of(held).map(move |day| (Reverse(day.day), pool)));
-    let mut rows = Vec::from_iter(rows);
-    rows.sort_unstable();
-    let table = Table::found(asked, &columns, rows, |(Reverse(number), pool)| {
-        let held = &all[pool];
-        let day = days_of(held).find(|day| day.day == number).unwrap_or_default();
-        cells![
-            date(day.day),
-            held.license_link(scope.state),
-            held.va_link(scope),
-            day.purchased,
-            day.peak,
-            day.in_use,
-            day.lowest,
-            status(day.lowest < 0)
-        ]
-        .into()
-    });
-    table.search("License").empty(NONE).period("From")
+    let rows =
+        forecasts(scope, asked).into_iter().map(|Forecast { advice, trend, to_buy: [soon, later], runs_out }| {
+            let out = if has_run_out(&advice) {
+                Cell::from("now").class("short")
+            } else {
+                runs_out.map(|at| date(at.0 / Millis::DAY)).into()
+            };
+            let reason = |beside| format!("{} {}.", advice.sentence_beside(beside), trend.outlook(HORIZON));
+            cells![
+                links::license(advice.license).searched_by(&advice.license.tag),
+                scope.account_link(Some(advice.license.account)),
+                advice.purchased(),
+                advice.sum(|one| one.holding.pool.in_use),
+                trend.per_day.map(|_| trend.use_in(Trend::DAYS)),
+                out,
+                soon,
+                later,
+                advice.sum(|one| one.holding.pool.unmet_by_shortage),
+                Cell::from(advice.to_buy).class("strong"),
+                advice.with_link(Cell::from(reason(Beside::Nothing)).shown_as(&reason(Beside::OrderAndUsage)))
+            ]
+        });
+    license_filter::offered(Table::of(asked, &columns, rows), scope).search(SEARCH).empty(NONE)
 }
 
 pub(crate) fn ending_soon(scope: &Scope<'_>, asked: &Asked) -> Table {

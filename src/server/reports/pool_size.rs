@@ -1,5 +1,6 @@
 //! What a smaller or a larger pool of floating seats would have done.
 
+use super::license_filter::{self, LicenseFilter};
 use super::licenses::day;
 use super::seats::duration;
 use super::{Holding, Scope, links};
@@ -32,7 +33,10 @@ const COLUMNS: &[Column] = &[
 ];
 
 pub(crate) fn report(scope: &Scope<'_>, asked: &Asked) -> Table {
-    Table::of(asked, COLUMNS, scope.holdings().flat_map(|one| rows(scope, asked, one)))
+    let filter = LicenseFilter::of(scope, asked);
+    let chosen = scope.holdings().filter(|one| filter.has(one.license));
+    let table = Table::of(asked, COLUMNS, chosen.flat_map(|one| rows(scope, asked, one)));
+    license_filter::offered(table, scope)
         .search("License or account")
         .empty("No requests for floating seats are recorded.")
         .period("From")
@@ -42,10 +46,12 @@ pub(crate) fn report(scope: &Scope<'_>, asked: &Asked) -> Table {
 /// Real denials and waits can differ from the estimate even at the purchased size.
 pub(crate) fn ignored_rules(scope: &Scope<'_>, asked: &Asked) -> Vec<String> {
     let search = proto::folded(&asked.search);
+    let filter = LicenseFilter::of(scope, asked);
     let rules = scope.vas.iter().flat_map(|(_, va)| scope.state.allocation_rules(va.id));
     let licenses = rules
         .filter(|rule| rule.kind == license::RuleKind::Reserve && rule.count > 0)
         .filter_map(|rule| scope.state.license(rule.license))
+        .filter(|license| filter.has(license))
         .filter(|license| [&license.tag, &license.name].iter().any(|text| proto::folded(text).contains(&search)));
     let names =
         BTreeSet::from_iter(licenses.filter(|license| license.policy.lease_seconds > 0).map(links::license_name));

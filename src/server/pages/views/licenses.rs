@@ -111,7 +111,7 @@ pub fn row(all: &Scope<'_>, viewer: &Viewer, one: &proto::admin::License) -> Row
         Verb::link("Open", path),
         Verb::link(
             "Usage by day",
-            href("/reports/use-by-day", [("q", &*one.tag), ("va", &one.virtual_account_id.to_string())]),
+            href("/reports/use-by-day", [("license", &*one.tag), ("va", &one.virtual_account_id.to_string())]),
         ),
     ];
     verbs.extend(
