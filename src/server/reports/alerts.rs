@@ -3,7 +3,7 @@
 use super::Scope;
 use license::{AlertGroup, AlertText};
 use proto::admin::Alert;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 impl<'a> Scope<'a> {
     /// The open alerts in the chosen place, by cause.
@@ -40,4 +40,19 @@ pub fn by_cause(mut rows: Vec<Alert>) -> Vec<Alert> {
         }
     }
     rows
+}
+
+/// The `rows` for which these results of [`by_cause`] stand, in the order of their causes, each with its cause.
+#[must_use]
+pub fn members<'a>(causes: &'a [Alert], rows: &'a [Alert]) -> Vec<(&'a Alert, &'a Alert)> {
+    let positions = BTreeMap::from_iter(causes.iter().enumerate().map(|(n, cause)| ((&cause.kind, &cause.source), n)));
+    let mut members = Vec::new();
+    for row in rows {
+        let of_lead = row.belongs_to.as_ref().and_then(|lead| positions.get(&(&lead.kind, &lead.source)));
+        if let Some(position) = of_lead.or_else(|| positions.get(&(&row.kind, &row.source))) {
+            members.push((*position, row));
+        }
+    }
+    members.sort_by_key(|(position, row)| (*position, row.belongs_to.is_some()));
+    members.into_iter().map(|(position, row)| (row, &causes[position])).collect()
 }

@@ -44,7 +44,10 @@ fn an_expired_subscription_is_one_notification_and_one_acknowledgement() {
     sell(&lab, -370, -5);
     until("the notifications", || ["signed", "slack", "v2"].iter().all(|path| !got(&lab, path).is_empty()));
     let hook = got(&lab, "signed").remove(0);
-    assert!(hook["subject"].as_str().unwrap().starts_with("The subscription for 3 licenses expired on "), "{hook}");
+    assert!(
+        hook["subject"].as_str().unwrap().starts_with("The subscription for 15 licenses of 3 types expired on "),
+        "{hook}"
+    );
     let licenses = Vec::from_iter(hook["alerts"].as_array().unwrap().iter().map(|alert| &alert["values"]["license"]));
     assert_eq!(json!(licenses), json!(TAGS));
 

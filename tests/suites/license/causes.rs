@@ -40,13 +40,14 @@ fn a_subscription_is_one_cause_before_and_after_it_expires() {
     for version in [OLDEST_DATA_VERSION, DATA_VERSION] {
         let mut pool = subscribed(version, [2; 5]);
         pool.pass(90 * Millis::DAY);
-        let warning =
-            format!("The subscription for 5 licenses expires on {day}. Without a renewal, products stop on {stop}.");
+        let warning = format!(
+            "The subscription for 15 licenses of 5 types expires on {day}. Without a renewal, products stop on {stop}."
+        );
         assert_eq!(groups(&pool.state, &kinds), [(5, warning)]);
         pool.pass(12 * Millis::DAY);
         pool.run(Command::UseDataVersion { version: DATA_VERSION });
 
-        let message = format!("The subscription for 5 licenses expired on {day}. Products stop on {stop}.");
+        let message = format!("The subscription for 15 licenses of 5 types expired on {day}. Products stop on {stop}.");
         assert_eq!(groups(&pool.state, &kinds), [(10, message)]);
         let all = pool.state.alert_groups(|alert| kinds.contains(&alert.key.kind));
         let details = all[0].details();

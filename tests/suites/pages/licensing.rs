@@ -234,7 +234,7 @@ async fn several_licenses_are_labelled_once_each() {
     let (other_va, other_license) = scene.other();
     let selected = format!("pool={default}-{license}&pool={lab}-{license}&pool={other_va}-{other_license}");
     let plan = gui.get(&format!("/licenses/label?{selected}"), cookie).await;
-    plan.says("Label 2 licenses TEST, OTHER");
+    plan.says("Label 2 license types TEST, OTHER");
     gui.post("/licenses/label", cookie, &selected).await.says("no label was given");
     let form = format!("label=voice&pool={default}-{license}&pool={other_va}-{other_license}");
     let done = gui.post("/licenses/label", cookie, &form).await;

@@ -13,7 +13,7 @@ use std::sync::Arc;
 use web::cell::{Cell, linked, prose};
 use web::cells;
 use web::form::query;
-use web::list::href;
+use web::list::{Format, href};
 use web::routing::{get, post};
 use web::table::{Row, Table, Verb, column, sentences};
 use web::view::severity;
@@ -28,12 +28,12 @@ async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> An
     let (state, asked, service, cleared) =
         (app.state(), viewer.asked(), &app.context.service, viewer.uri.path() != HREF);
     let wanted = viewer.look(ListAlertsRequest { sort: asked.sort.clone(), ..Default::default() });
-    let mut alerts =
+    let mut all =
         if cleared { Alerts::history(service, wanted).await } else { Alerts::list(service, wanted).await }?.alerts;
     let (scope, account) =
         (viewer.scope(&state), |alert: &Alert| state.account_by_name(alert.account()).map(|account| account.id));
-    alerts.retain(|alert| scope.has_source(account(alert), &alert.source));
-    let mut alerts = reports::alerts::by_cause(alerts);
+    all.retain(|alert| scope.has_source(account(alert), &alert.source));
+    let mut alerts = reports::alerts::by_cause(all.clone());
     let is = |alert: &Alert, show: &str| show.is_empty() || severity(alert.severity()).1.eq_ignore_ascii_case(show);
     let levels = [("", "All")].into_iter().chain(
         [Severity::Major, Severity::Minor, Severity::Informational].map(|level| (level.as_str(), severity(level).1)),
@@ -44,11 +44,11 @@ async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> An
     alerts.retain(|alert| {
         is(alert, asked.filter("show")) && when(&alert.raised).0.is_some_and(|at| period.contains(&at))
     });
-    let row = |alert: Alert| {
+    let row = |alert: &Alert| {
         let names = scope.source(&alert.source);
         let may = !cleared
             && !alert.acknowledged
-            && viewer.may(Action::AcknowledgeAlerts, account(&alert).map_or(Place::Server, Place::Account), &state);
+            && viewer.may(Action::AcknowledgeAlerts, account(alert).map_or(Place::Server, Place::Account), &state);
         let seen = alert.acknowledged.then(|| {
             Cell::from(format!("acknowledged by {},", alert.acknowledged_by())).and(when(&alert.acknowledged_at))
         });
@@ -66,7 +66,7 @@ async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> An
         let source = if alert.cause.is_some() && !alert.account().is_empty() { alert.account() } else { &alert.source };
         let cells = cells![
             Cell::from(&alert.message_type)
-                .below(linked(source, &names).and(account(&alert).map(|id| scope.vendor(id)))),
+                .below(linked(source, &names).and(account(alert).map(|id| scope.vendor(id)))),
             severity(alert.severity()),
             &alert.source,
             message,
@@ -83,7 +83,7 @@ async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> An
     } else {
         (column("Due").by("actionDue"), "No open alerts.")
     };
-    let columns = [
+    let mut columns = vec![
         column("Alert").by("messageType"),
         column("Severity").by("severity"),
         column("Source").by("source").optional(),
@@ -91,11 +91,19 @@ async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> An
         column("Raised").by("raised").minor(),
         last,
     ];
-    let table = Table::found(&asked, &columns, asked.found(alerts), row)
-        .search("Alert or source")
-        .empty(empty)
-        .quick(quick)
-        .period("Raised from");
+    let causes = asked.found(alerts);
+    // A page lists the members beneath their cause. In a file, each member needs a row.
+    let table = if asked.format == Format::Csv && !cleared {
+        columns.push(sentences("Cause"));
+        Table::found(&asked, &columns, reports::alerts::members(&causes, &all), |(member, cause)| {
+            let mut line = row(member);
+            line.cells.push(prose(&cause.message));
+            line
+        })
+    } else {
+        Table::found(&asked, &columns, Vec::from_iter(&causes), row)
+    };
+    let table = table.search("Alert or source").empty(empty).quick(quick).period("Raised from");
     let title = if cleared { "Cleared alerts" } else { "Alerts" };
     Ok(frame(&state, &viewer, HREF, title).table(viewer.with_places(&state, table)).page())
 }

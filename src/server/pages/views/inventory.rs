@@ -33,7 +33,7 @@ pub fn routes() -> Router<Arc<App>> {
 pub const COLUMNS: &[Column] = &[
     column("Virtual Account"),
     column("Account"),
-    numbers("Licenses"),
+    numbers("License Types"),
     numbers("Product Instances"),
     numbers("Usable Tokens"),
     column("Alerts"),
@@ -106,7 +106,7 @@ pub async fn page_of(app: &App, viewer: &Viewer, id: u64, shown: Option<Copies>,
     let tokens = tokens::of_virtual_account(app, viewer, named(account, va)).await?;
     let new_token = may_tokens.then(|| tokens::form(format!("{HREF}/{id}/tokens"), None));
     let rename = Fields::new("Rename", format!("{HREF}/{id}/rename"), "Save", [name_field(va)]).editing();
-    let counts = ["Account", "Licenses", "Product Instances"]
+    let counts = ["Account", "License Types", "Product Instances"]
         .into_iter()
         .zip(row(&viewer.everything(&state), va).into_iter().skip(1));
     let shell = frame(&state, viewer, HREF, &va.name)

@@ -229,7 +229,8 @@ async fn plan_label(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>)
         .hint("Separate several labels with commas.");
     let form =
         Fields::new("", "", "Add label", found.values().map(|(key, _)| hidden(POOL, key)).chain([label])).cancel(HREF);
-    let shell = frame(&state, &viewer, HREF, &format!("Label {}", counted(found.len(), "license", "licenses")));
+    let shell =
+        frame(&state, &viewer, HREF, &format!("Label {}", counted(found.len(), "license type", "license types")));
     let shell = shell.lead(Cell::joined(found.values().map(|(_, license)| links::license(license)), ", "));
     Ok(shell
         .form(

@@ -113,11 +113,12 @@ pub fn headline(scope: &Scope<'_>, shortage: &Shortage, denied: &Denied<'_>, now
         let heading = format!("{} denied", counted(denied.count, "license was", "licenses were"));
         return (heading, Cell::from(denied.reasons()).class("dot bad"));
     }
-    let blocked: Vec<_> = scope.vas.iter().flat_map(|(_, va)| scope.state.blocked_licenses(va.id)).collect();
+    let blocked = scope.vas.iter().flat_map(|(_, va)| scope.state.blocked_licenses(va.id));
+    let blocked = BTreeMap::from_iter(blocked.map(|license| (license.id, license)));
     if !blocked.is_empty() {
-        let names = Cell::joined(blocked.iter().take(SHOWN).map(|license| links::license(license)), ", ");
+        let names = Cell::joined(blocked.values().take(SHOWN).map(|license| links::license(license)), ", ");
         let lead = Cell::from("No term or grace period is running for").class("dot bad").and(names);
-        return (format!("{} cannot be used", counted(blocked.len(), "license", "licenses")), lead);
+        return (format!("{} cannot be used", counted(blocked.len(), "license type", "license types")), lead);
     }
     let instances: u64 = scope.vas.iter().map(|(_, va)| va.instances).sum();
     if instances == 0 {
