@@ -83,7 +83,7 @@ enum Verb {
         #[arg(long)]
         dry_run: bool,
     },
-    /// List denied and queued requests: who, since when, and why.
+    /// List the requests of `report show denials --unmet`, oldest first.
     #[command(after_help = "Examples:\n  licraft license demand --license SOLVER")]
     Demand(super::seat::Filter),
     /// Add labels to a license, or remove them. Use labels to find licenses.

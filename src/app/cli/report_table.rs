@@ -15,6 +15,7 @@ use serde_json::{Number, Value};
 #[command(after_help = "Examples:
   licraft report show
   licraft report show order-list --csv
+  licraft report show denials --unmet
   licraft report show use-by-day --license SOLVER --csv
   licraft report show pool-size --license SOLVER --seats 25
   licraft report show seat-use --by group --from 2030-01-01 --until 2030-01-31
@@ -32,6 +33,9 @@ pub struct Args {
     /// Last day of the period (UTC).
     #[arg(long, value_name = "DATE", requires = "name")]
     until: Option<String>,
+    /// For denials: only the requests that still lack their licenses.
+    #[arg(long, requires = "name")]
+    unmet: bool,
     /// For pool-size: also estimate a pool of this size.
     #[arg(long, value_name = "N", requires = "name")]
     seats: Option<u64>,
@@ -56,8 +60,21 @@ pub struct Args {
 }
 
 pub async fn run(args: Args, context: &Context) -> Result<(), CliError> {
-    let Args { name, place, search: Search { search }, from, until, seats, license, by, at, after, max_rows, csv } =
-        args;
+    let Args {
+        name,
+        place,
+        search: Search { search },
+        from,
+        until,
+        unmet,
+        seats,
+        license,
+        by,
+        at,
+        after,
+        max_rows,
+        csv,
+    } = args;
     let Some(report) = name else {
         let row = |report: Report| {
             Row::new()
@@ -65,7 +82,7 @@ pub async fn run(args: Args, context: &Context) -> Result<(), CliError> {
                 .with("title", cell(report.title))
                 .json_only("about", cell(report.about))
         };
-        print_list(context.format, "reports", &Report::ALL.map(row));
+        print_list(context.format, "reports", &Vec::from_iter(Report::offered().map(row)));
         return Ok(());
     };
     let VirtualAccountRef { account, virtual_account } = place.into();
@@ -84,6 +101,7 @@ pub async fn run(args: Args, context: &Context) -> Result<(), CliError> {
         at,
         after,
         max_rows,
+        unmet,
     };
     let table = context.call(request, AnalyticsClient::show_report).await?;
     table.gaps.iter().for_each(|gap| errln!("WARNING: {gap}"));

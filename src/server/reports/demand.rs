@@ -1,9 +1,10 @@
-//! Who needs a license and does not have it: denied products, and waiters.
+//! Who needs a license and does not have it: denied products, waiters, and products that a token has rejected.
+//! [`Demands`] decides that for the Denials report and for every list of unmet demand.
 
 use super::{Scope, denials, links};
 use license::{
-    Cause, Denial, DenialOutcome, DenialRecord, InstanceId, License, LicenseId, Millis, SeatRule, State, Subject,
-    Token, TokenRejection, UnmetDemand, VirtualAccount, VirtualAccountId,
+    Cause, Denial, DenialOutcome, DenialReason, DenialRecord, InstanceId, License, LicenseId, Millis, SeatRule, State,
+    Subject, Token, TokenRejection, UnmetDemand, VirtualAccount, VirtualAccountId,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use web::cell::{Cell, link, prose};
@@ -27,7 +28,8 @@ const COLUMNS: &[Column] = &[
     sentences("Reason"),
 ];
 
-/// What one requester lacks of one license.
+/// What one requester lacks of one license. A product names its licenses only after it has registered, so one that a
+/// token has rejected has no tag, instance or count.
 #[derive(Clone)]
 pub struct Demand<'a> {
     pub va: &'a VirtualAccount,
@@ -38,27 +40,31 @@ pub struct Demand<'a> {
     pub user: &'a str,
     pub count: u64,
     pub since: Millis,
-    pub reason: Denial,
-    /// `None` for a waiter.
-    pub denial: Option<&'a UnmetDemand>,
+    pub reason: DenialReason,
+    /// Only for a denied product.
+    denial: Option<&'a UnmetDemand>,
+    /// Only for a rejected product.
+    pub(crate) token: Option<&'a Token>,
 }
 
-/// All demands of some virtual accounts: the denied products first, and then the waiters. The oldest of each come first.
+/// All demands of some virtual accounts: the denied products, the waiters, and then the rejected products. The oldest
+/// of each come first.
 pub struct Demands<'a> {
     state: &'a State,
     /// There can be 200,000, so their [`Demand`]s are made on request.
     denied: Vec<(&'a VirtualAccount, &'a UnmetDemand)>,
-    waiting: Vec<Demand<'a>>,
+    others: Vec<Demand<'a>>,
 }
 
 impl<'a> Demands<'a> {
     pub fn of(state: &'a State, vas: impl IntoIterator<Item = &'a VirtualAccount>) -> Self {
-        let (mut denied, mut waiting) = (Vec::new(), Vec::new());
+        let mut denied = Vec::new();
+        let mut others = Vec::new();
         for va in vas {
             denied.extend(state.unmet_demands(va.id).map(|denial| (va, denial)));
             for license in state.awaited_pools().filter(|pool| pool.0 == va.id).filter_map(|pool| state.license(pool.1))
             {
-                waiting.extend(state.queue(va.id, license.id).zip(1..).map(|((waiter, count, since), place)| Demand {
+                others.extend(state.queue(va.id, license.id).zip(1..).map(|((waiter, count, since), place)| Demand {
                     va,
                     tag: &license.tag,
                     license: Some(license),
@@ -67,19 +73,23 @@ impl<'a> Demands<'a> {
                     user: waiter.name_for(SeatRule::Cap),
                     count,
                     since,
-                    reason: Denial::Queued { place },
+                    reason: DenialReason::License(Denial::Queued { place }),
                     denial: None,
+                    token: None,
                 }));
+            }
+            for token in state.tokens(va.id) {
+                others.extend(token.standing_rejections(state.now()).map(|one| Demand::rejected(va, token, one)));
             }
         }
         denied.sort_by_key(|(_, denial)| denial.since);
-        waiting.sort_by_key(|demand| demand.since);
-        Self { state, denied, waiting }
+        others.sort_by_key(|demand| (demand.token.is_some(), demand.since));
+        Self { state, denied, others }
     }
 
     #[must_use]
     pub const fn count(&self) -> usize {
-        self.denied.len() + self.waiting.len()
+        self.denied.len() + self.others.len()
     }
 
     /// The demand at this position, unless that is beyond the last one.
@@ -87,7 +97,7 @@ impl<'a> Demands<'a> {
     pub fn get(&self, position: usize) -> Option<Demand<'a>> {
         match self.denied.get(position) {
             Some((va, denial)) => Some(Demand::denied(self.state, va, denial)),
-            None => self.waiting.get(position - self.denied.len()).cloned(),
+            None => self.others.get(position - self.denied.len()).cloned(),
         }
     }
 }
@@ -103,16 +113,40 @@ impl<'a> Demand<'a> {
             user: &denial.user,
             count: denial.missing,
             since: denial.since,
-            reason: denial.reason,
+            reason: DenialReason::License(denial.reason),
             denial: Some(denial),
+            token: None,
         }
+    }
+
+    fn rejected(va: &'a VirtualAccount, token: &'a Token, rejection: &TokenRejection) -> Self {
+        Self {
+            va,
+            tag: "",
+            license: None,
+            instance: InstanceId(0),
+            name: rejection.requester.clone(),
+            user: "",
+            count: 0,
+            since: rejection.at,
+            reason: DenialReason::Token(rejection.reason),
+            denial: None,
+            token: Some(token),
+        }
+    }
+
+    /// The rule or the token that has decided.
+    #[must_use]
+    pub fn rule(&self) -> Option<String> {
+        self.token.map(Token::name).or_else(|| self.denial?.rule.clone())
     }
 
     #[must_use]
     pub fn detail(&self, state: &State) -> String {
         match self.reason {
-            Denial::Queued { place } => format!("Waits at queue position {place}."),
-            _ => self.denial.map(|denial| state.demand_text(denial)).unwrap_or_default(),
+            DenialReason::Token(reason) => self.token.map(|token| token.rejection_text(reason)).unwrap_or_default(),
+            DenialReason::License(Denial::Queued { place }) => format!("Waits at queue position {place}."),
+            DenialReason::License(_) => self.denial.map(|denial| state.demand_text(denial)).unwrap_or_default(),
         }
     }
 
@@ -123,20 +157,11 @@ impl<'a> Demand<'a> {
             self.user,
             self.license.map_or_else(|| self.tag.into(), links::license).searched_by(self.tag),
             scope.va_link(self.va),
-            self.count,
+            (self.count > 0).then_some(self.count),
             Time(self.since),
             prose(&self.detail(scope.state))
         ]
     }
-}
-
-/// A rejection with its token, and the token's virtual account.
-pub type Rejected<'a> = (&'a VirtualAccount, &'a Token, &'a TokenRejection);
-
-/// The products that tokens of these virtual accounts have lately rejected.
-pub fn rejections<'a>(state: &'a State, vas: impl IntoIterator<Item = &'a VirtualAccount>) -> Vec<Rejected<'a>> {
-    let tokens = vas.into_iter().flat_map(|va| state.tokens(va.id).map(move |token| (va, token)));
-    tokens.flat_map(|(va, token)| token.standing_rejections(state.now()).map(move |one| (va, token, one))).collect()
 }
 
 /// What keeps a denied product from a license that the server knows.
@@ -288,15 +313,8 @@ pub fn recently_unserved<'a>(scope: &Scope<'a>, since: Millis) -> Vec<&'a Denial
 
 pub(crate) fn report(scope: &Scope<'_>, asked: &Asked) -> Table {
     let all = Demands::of(scope.state, scope.vas.iter().map(|(_, va)| *va));
-    let rejected = rejections(scope.state, scope.vas.iter().map(|(_, va)| *va));
-    let row = |position: usize| match all.get(position) {
-        Some(demand) => demand.cells(scope),
-        None => {
-            let (va, token, one) = rejected[position - all.count()];
-            cells![&one.requester, "", "", scope.va_link(va), "", Time(one.at), token.rejection_text(one.reason)]
-        }
-    };
-    Table::indexed(asked, COLUMNS, 0..all.count() + rejected.len(), row)
+    let row = |position: usize| all.get(position).map(|demand| demand.cells(scope)).unwrap_or_default();
+    Table::indexed(asked, COLUMNS, 0..all.count(), row)
         .search("License, product or user")
         .empty("No products have unmet demand.")
 }

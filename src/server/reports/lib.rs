@@ -206,7 +206,7 @@ impl Report {
         is_long: false,
     };
 
-    pub const ALL: [Self; 15] = [
+    pub const ALL: [Self; 14] = [
         Self {
             name: "order-list",
             title: "Order list",
@@ -311,14 +311,6 @@ impl Report {
             ..Self::PLAIN
         },
         Self {
-            name: "refusals",
-            title: "Denial events",
-            about: "License requests from products that were denied.",
-            table: |scope, asked, _| denials::as_events(scope, asked),
-            gaps: |scope, asked| activity::gaps(scope, asked, "refusal"),
-            ..Self::PLAIN
-        },
-        Self {
             name: "changes",
             title: "Changes by user",
             about: "Changes made by administrators and API clients.",
@@ -329,22 +321,33 @@ impl Report {
         Self {
             name: "denials",
             title: "Denials",
-            about: "Who was denied a license or had to wait, and why. Retries count once.",
-            table: |scope, asked, _| denials::report(scope, asked),
+            about: "Who was denied a license or had to wait, why, and who still lacks it. Retries count once.",
+            table: |scope, asked, _| denials::table(scope, asked),
             gaps: |scope, asked| activity::gaps(scope, asked, "refusal"),
             ..Self::PLAIN
         },
     ];
 
-    /// Whether the web UI shows the report `denials` instead. Scripts and scheduled deliveries still get this one.
+    /// Whether `denials` has its rows. No list offers it, but scripts and scheduled deliveries still get it.
     #[must_use]
     pub fn is_replaced(&self) -> bool {
-        matches!(self.name, "refusals" | "unmet-demand")
+        self.name == "unmet-demand"
+    }
+
+    /// The reports that users can choose from.
+    pub fn offered() -> impl Iterator<Item = Self> {
+        Self::ALL.into_iter().filter(|report| !report.is_replaced())
     }
 
     #[must_use]
     pub fn named(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|report| report.name == name)
+    }
+
+    /// The report for a name that is stored with a channel. Releases up to 0.7.0 could also store `refusals`.
+    #[must_use]
+    pub fn scheduled(stored: &str) -> Option<Self> {
+        Self::named(if stored == "refusals" { "denials" } else { stored })
     }
 
     /// The text that goes with [`Self::csv`].

@@ -369,9 +369,9 @@ async fn reports_have_exact_numbers_over_several_days() {
     scene.get("/reports/position?until=2026-02-30&va=999&format=print").await.says("Filter: none");
 
     scene.ask(&[("regid.base", 34), ("unknown", 1)]);
-    let refusals = scene.rows("/reports/refusals?").await;
-    assert_matches!(&refusals[..], [one] if one.contains("TEST was denied a license."), "{refusals:?}");
-    assert_eq!(scene.rows("/reports/refusals?until=2026-12-01").await, [""; 0]);
+    let denials = scene.rows("/reports/denials?").await;
+    assert_matches!(&denials[..], [one] if one.contains(",unknown,TEST / TEST2,1,Denied,"), "{denials:?}");
+    assert_eq!(scene.rows("/reports/denials?until=2026-12-01").await, [""; 0]);
 }
 
 #[tokio::test]

@@ -231,7 +231,7 @@ async fn traffic_pushes_out_only_traffic_and_the_page_says_so() {
     let scene = Scene::new(vec![sold("CAD", &[perpetual(9)], &[])]);
     scene.give_to(scene.lab, "CAD", 5);
     let instance = scene.product(scene.lab, &[("CAD", 1), ("unknown", 1)]);
-    let reports = async || [scene.rows("ann", "refusals?").await, scene.rows("ann", "changes?").await];
+    let reports = async || [scene.rows("ann", "denials?").await, scene.rows("ann", "changes?").await];
     let before = reports().await;
     assert!(before[0].len() == 1 && before[1].iter().any(|row| row.contains("transferred")), "{before:?}");
     scene.get("ann", "/activity").await.lacks("are missing");

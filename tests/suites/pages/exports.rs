@@ -141,7 +141,11 @@ async fn exports_stay_under(cap_mib: u64, rows: Rows) {
         ],
         // The serial number of a product is also in its name.
         &[("/product-instances?format=csv", 2 * rows.instances), ("seat list -o plain", rows.seats)],
-        &[("/reports/denials?format=csv", rows.denials), ("/seats?format=csv&sort=instance", rows.seats)],
+        // Unmet demand has a row even without a record, and there is more of it than records.
+        &[
+            ("/reports/denials?format=csv", rows.denials.max(rows.demands)),
+            ("/seats?format=csv&sort=instance", rows.seats),
+        ],
     ];
     // Resets the peak. Memory that the allocator keeps between the groups counts too.
     std::fs::write("/proc/self/clear_refs", "5").unwrap();

@@ -137,7 +137,7 @@ async fn reports_and_links_about_one_license_leave_out_a_similar_one() {
         assert_eq!(page.0.body().matches("<figure>").count(), 1, "{name}");
     }
     let page = format!("/licenses/{}", pool.license);
-    for (path, start) in [("/licenses", "/reports/use-by-day?"), (&page, "/reports/pool-size?"), (&page, "/seats?")] {
+    for (path, start) in [("/licenses", "/reports/use-by-day?"), (&*page, "/reports/pool-size?"), (&*page, "/seats?")] {
         let file = scene.get(&format!("{}&format=csv", scene.link(path, start).await)).await;
         file.says("License SOLVER,");
         file.lacks(PRO);
@@ -153,7 +153,7 @@ async fn a_grouped_alert_counts_licenses_and_its_export_has_each_member() {
     pool.pass(102 * Millis::DAY);
     let scene = Scene::of(&pool).await;
     let cause = "The subscription for 131 licenses of 2 types expired";
-    for query in ["format=csv", "format=excel&show=major", "format=csv&q=131"] {
+    for query in ["format=csv", "format=excel", "format=csv&q=131"] {
         let file = scene.get(&format!("/alerts?{query}")).await;
         let rows = Vec::from_iter(file.0.body().lines().filter(|row| row.starts_with("Licenses Expired,")));
         assert_eq!(rows.len(), 2, "{query}: {rows:?}");
@@ -181,6 +181,7 @@ async fn the_denials_report_marks_exactly_the_requests_that_are_unmet_demand() {
     let hosts = scene.column(report("denials", ""), "Host").await;
     assert_eq!(hosts, ["late", "desk-joe", "desk-bob", "desk-ann"]);
     assert_eq!(scene.column(report("denials", ""), "Unmet").await, ["yes", "yes", "yes", "no"]);
+    assert_eq!(scene.column(ShowReportRequest { unmet: true, ..report("denials", "") }, "Host").await, hosts[..3]);
     let page = scene.get("/reports/denials?show=unmet").await;
     page.says("(3 Records)");
     page.lacks("desk-ann");
@@ -195,6 +196,7 @@ async fn the_denials_report_marks_exactly_the_requests_that_are_unmet_demand() {
 async fn a_channel_keeps_a_scheduled_report_that_is_no_longer_offered() {
     let scene = Scene::of(&JobPool::new(1)).await;
     for (stored, sent) in [("refusals", "denials"), ("unmet-demand", "unmet-demand")] {
+        assert_eq!(reports::Report::scheduled(stored).map(|report| report.name), Some(sent));
         scene.get("/notices/new?by=https").await.lacks(stored);
         let receiver = Receiver {
             name: "ops".into(),

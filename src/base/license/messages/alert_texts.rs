@@ -229,7 +229,7 @@ impl AlertValues {
                 ..
             } => text(
                 format!(
-                    "{} {}. It has rejected products; see `licraft license demand`.",
+                    "{} {}. It has rejected products; see `licraft report show denials --unmet`.",
                     token_name(*token, description),
                     token_fault(*reason, *expires, *max_uses, *is_for_jobs)
                 ),

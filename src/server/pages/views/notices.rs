@@ -219,7 +219,9 @@ fn fields(one: Receiver) -> Vec<Field> {
             .hint("Select none to receive all alerts."),
     );
     if address::takes_reports(&one.url) {
-        let reports = [("", "None")].into_iter().chain(Report::ALL.map(|report| (report.name, report.title)));
+        // Saving the form must not stop a report that the channel already gets.
+        let reports = Report::offered().chain(Report::named(&one.report).filter(Report::is_replaced));
+        let reports = [("", "None")].into_iter().chain(reports.map(|report| (report.name, report.title)));
         fields.push(
             field("report", "Report")
                 .select(reports)

@@ -28,7 +28,7 @@ pub fn routes() -> Router<Arc<App>> {
 
 async fn list(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Response {
     let (state, asked) = (app.state(), viewer.asked());
-    let rows = Report::ALL.into_iter().filter(|report| !report.is_replaced()).map(|report| {
+    let rows = Report::offered().map(|report| {
         let at = |format| href(&format!("{HREF}/{}", report.name), [("va", asked.filter("va")), ("format", format)]);
         Row::new(
             cells![link(report.title, at("")), report.about],
@@ -46,7 +46,9 @@ async fn list(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Re
 async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>, Path(name): Path<String>) -> Answer {
     let Some(report) = Report::named(&name) else { return Ok(super::not_found().await) };
     if report.is_replaced() && viewer.asked().format != Format::Csv {
-        return Ok(see_other(&format!("{HREF}/denials?{}", viewer.uri.query().unwrap_or_default())));
+        let asked = viewer.asked();
+        let filters = [("show", "unmet"), ("va", asked.filter("va")), ("q", asked.filter("q"))];
+        return Ok(see_other(&href(&format!("{HREF}/denials"), filters)));
     }
     let exports = app.context.service.exports().clone();
     let page = exports.scan(move || {

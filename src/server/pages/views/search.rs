@@ -171,8 +171,7 @@ pub async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -
         is_about(&[title, more]) && viewer.may_somewhere(*action) && Access::of(&state, &viewer, page) == Access::Open
     });
     add("Command", "", 0, commands.map(|(title, _, path, _)| (link(*title, path), Cell::default())).collect());
-    let reports =
-        Report::ALL.into_iter().filter(|report| !report.is_replaced() && is_about(&[report.title, report.about]));
+    let reports = Report::offered().filter(|report| is_about(&[report.title, report.about]));
     add(
         "Report",
         "",

@@ -48,7 +48,7 @@ impl Year {
             return;
         }
         assert!(!self.site.admits_a_newcomer());
-        for list in ["license demand", "report show refusals"] {
+        for list in ["license demand", "report show denials --unmet"] {
             assert!(self.site.run(list).contains("Token "), "{list}");
         }
         let alert = poll(PATIENCE, || {
