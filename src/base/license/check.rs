@@ -23,6 +23,7 @@ impl State {
         self.check_jobs(&mut found);
         self.check_demand(&mut found);
         self.check_usage(&mut found);
+        found.extend(self.charge_faults());
         self.check_alerts(&mut found);
         self.check_accounts(&mut found);
         self.check_server_certificate(&mut found);

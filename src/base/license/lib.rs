@@ -51,6 +51,8 @@ mod allocation;
 
 mod seats;
 
+mod chargeback;
+
 mod queue;
 
 mod demand;
@@ -100,6 +102,7 @@ pub use certificates::{
     MAX_FORMER_CAS, MAX_SERVER_HOSTS, MAX_SERVER_KEYS_BEFORE, SERVER_CERTIFICATE_EXPIRING, SERVER_CERTIFICATE_RENEWAL,
     ServerCertificate, ServerKey, ServerNames, ServerRequest, SignedCertificate, WantedCertificate,
 };
+pub use chargeback::{Charge, ChargingStart, DailyCharge, Payer, RunningCharge};
 pub use command::{CaLink, Command, FirstRequest, Request, RequestId, RequestRecord, Stamp};
 pub use demand::{
     DayNeed, DemandBlock, DemandEntry, DemandKind, DemandTotals, DenialOutcome, DenialReason, DenialRecord, HOURS,
@@ -141,8 +144,8 @@ pub use queue::{MAX_WAITERS, PLACE_SECONDS, PastWait, QueueClock, SeparateWait, 
 pub use requests::{Authorization, InstanceAction, LicenseStatus};
 pub use rotation::{RESEALED_PER_COMMAND, Resealed, SealedPlace};
 pub use seats::{
-    BORROW_MARGIN, Claim, IDLE_JOB_SECONDS, LEASES_PER_COMMAND, MAX_SEAT_SUMS, SEAT_USERS_PER_DAY, Seat, SeatUse,
-    Silent, Unreturned,
+    BORROW_MARGIN, Claim, IDLE_JOB_SECONDS, LEASES_PER_COMMAND, MAX_SEAT_SUMS, ProductUse, SEAT_USERS_PER_DAY, Seat,
+    SeatUse, Silent, Unreturned,
 };
 pub use secrets::{BatchAuth, MAX_LONG_SECRET, Seal, Sealed, Sealing, SealingKeyId, is_genuine};
 pub use server::{

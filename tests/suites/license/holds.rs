@@ -9,13 +9,15 @@ use std::collections::BTreeMap;
 const DEVICES: Digest32 = [8; 32];
 const SEATS: u64 = 8;
 
-/// User, label, count, whether it is borrowed, and the start.
-type Held = (String, String, u64, bool, u64);
+/// User, label, count, whether it is borrowed, the start, and the version.
+type Held = (String, String, u64, bool, u64, String);
 
 struct Model {
     pool: JobPool,
     seed: u64,
     products: Vec<InstanceId>,
+    /// The version that the next request names.
+    version: &'static str,
     running: BTreeMap<InstanceId, Held>,
     /// With the end and its cause.
     finished: Vec<(Held, u64, HoldEnding)>,
@@ -41,7 +43,7 @@ impl Model {
             product.instance
         });
         let products = products.collect();
-        Self { pool, seed, products, running: BTreeMap::new(), finished: Vec::new() }
+        Self { pool, seed, products, version: "2025", running: BTreeMap::new(), finished: Vec::new() }
     }
 
     fn below(&mut self, end: u64) -> u64 {
@@ -58,6 +60,7 @@ impl Model {
         let sender = Sender {
             user: user.into(),
             label: label.into(),
+            software_version: self.version.into(),
             seats: Some(vec![(TAG.into(), had)]),
             borrow_days: borrows.then_some(200),
             ..Sender::default()
@@ -68,11 +71,12 @@ impl Model {
         let Outcome::Authorized(response) = outcome else { panic!("{outcome:?}") };
         let has = if response.refused.is_empty() { count } else { had };
         let was_borrowed = self.running.get(&instance).is_some_and(|held| held.3);
-        let held = (user.to_owned(), label.to_owned(), has, borrows || was_borrowed, self.pool.now);
+        let held =
+            (user.to_owned(), label.to_owned(), has, borrows || was_borrowed, self.pool.now, self.version.to_owned());
         if self
             .running
             .get(&instance)
-            .is_some_and(|old| (&old.0, &old.1, old.2, old.3) == (&held.0, &held.1, has, held.3))
+            .is_some_and(|old| (&old.0, &old.1, old.2, old.3, &old.5) == (&held.0, &held.1, has, held.3, &held.5))
         {
             return;
         }
@@ -100,6 +104,7 @@ impl Model {
             choice => {
                 let names = (["ann", "bob"][index % 2], ["", "p1"][usize::from(self.below(6) == 0)]);
                 let count = self.below(4);
+                self.version = ["2025", "2026"][usize::from(self.below(4) == 0)];
                 self.ask(product, names, count, choice == 3 && count > 0);
             }
         }
@@ -107,8 +112,16 @@ impl Model {
 
     fn check(&self) {
         let JobPool { state, va, license, now } = &self.pool;
-        let held =
-            |hold: &Hold| (hold.user.to_string(), hold.label.to_string(), hold.count, hold.is_borrowed, hold.start.0);
+        let held = |hold: &Hold| {
+            (
+                hold.user.to_string(),
+                hold.label.to_string(),
+                hold.count,
+                hold.is_borrowed,
+                hold.start.0,
+                hold.version.to_string(),
+            )
+        };
         let rows = || state.finished_holds(*va, *license);
         assert_eq!(Vec::from_iter(rows().map(|hold| (held(hold), hold.end.0, hold.ending.unwrap()))), self.finished);
         assert!(rows().is_sorted_by(|earlier, later| earlier.number < later.number));
@@ -128,6 +141,16 @@ impl Model {
             let by_group: u64 = groups.filter(|(name, _)| name == group).map(|(_, held)| held).sum();
             assert_eq!([by_user + unsummed, by_group + unsummed], [time; 2], "{user}");
         }
+        assert!(rows().all(|hold| hold.product == "PI"));
+        for version in ["2025", "2026"] {
+            let time: u64 =
+                all.iter().filter(|(held, _)| held.5 == version).map(|(held, end)| held.2 * (end - held.4)).sum();
+            let unsummed = open().filter(|(holder, _)| *holder.software_version == *version).map(|(_, sum)| sum.held);
+            let parts = state.seat_use(0).flat_map(|sum| &sum.by_product);
+            let summed = parts.filter(|part| part.product == "PI" && part.version == version).map(|part| part.held);
+            assert_eq!(summed.chain(unsummed).sum::<u64>(), time, "{version}");
+        }
+        assert_eq!(state.charges(0..=u64::MAX).count(), 0, "seats are charged twice");
 
         let in_use = |at: u64| -> u64 {
             let is_held = |(held, end): &&(&Held, u64)| {
@@ -229,6 +252,24 @@ fn the_jobs_of_a_user_who_is_counted_once_add_up_to_what_the_pool_has_counted() 
             counted += in_use * (now - before);
             let running = state.running_use(*va, *license, Millis(0)..Millis(*now)).map(|(_, sum)| sum.held);
             assert_eq!(state.seat_use(0).map(|sum| sum.held).chain(running).sum::<u64>(), counted, "seed {seed}");
+            assert!(state.seat_use(0).all(|sum| sum.by_product.iter().map(|part| part.held).sum::<u64>() == sum.held));
         }
     }
+}
+
+#[test]
+fn a_product_that_invents_versions_has_bounded_but_complete_sums() {
+    let mut model = Model::new(0);
+    let pool = &mut model.pool;
+    pool.next_morning();
+    let instance = model.products[0];
+    for number in 1..=400 {
+        let seats = Some(Vec::new());
+        let sender = Sender { software_version: number.to_string(), seats, ..Sender::default() };
+        pool.run(Command::Numbered { instance, number, digest: [0; 32], action: authorize(&[(TAG, 1)]), sender });
+    }
+    pool.end(instance);
+    let parts = Vec::from_iter(pool.state.seat_use(0).flat_map(|sum| &sum.by_product));
+    assert_eq!(parts.len(), 251);
+    assert_eq!(parts.iter().map(|part| part.held).sum::<u64>(), 400);
 }

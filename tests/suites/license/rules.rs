@@ -8,6 +8,7 @@ extern crate licraft_license as license;
 
 mod alerts;
 mod causes;
+mod charges;
 mod conditions;
 mod copies;
 mod denials;

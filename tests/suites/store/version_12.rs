@@ -2,6 +2,7 @@
 
 use super::results::Requests;
 use fixtures::rig::{Rig, authorize, complete, create_token, entitlement, perpetual, register};
+use fixtures::workloads::JobPool;
 use license::*;
 
 struct Server {
@@ -106,6 +107,7 @@ fn defaults(version: u64) -> Server {
         sold("GRACE", Some(100), Some(day(1))),
         sold("RULED", None, None),
         maintained,
+        JobPool::seats("SEAT", 1),
     ];
     let Outcome::SyncBegun { seq } = server.run(Command::BeginSync { account }) else { panic!() };
     server.run(complete(account, seq, sold));
@@ -130,7 +132,23 @@ fn defaults(version: u64) -> Server {
     let granted = |tag| response.licenses.iter().find(|license| license.tag == tag);
     assert_eq!([granted("ENDED").is_none(), granted("RULED").is_none()], [is_new; 2]);
     assert_eq!(granted("GRACE").unwrap().valid_until == Some(day(101)), is_new);
+    versions(&mut server, instance, is_new);
     server
+}
+
+/// A product changes its version while it holds a seat and a license without a lease, and then returns the seat.
+fn versions(server: &mut Server, instance: InstanceId, is_new: bool) {
+    for (number, version, seats) in [(2, "2025", 1), (3, "2026", 1), (4, "2026", 0)] {
+        let action = authorize(&[("GRACE", 50), ("SEAT", seats)]);
+        let sender = Sender { software_version: version.into(), seats: Some(Vec::new()), ..Sender::default() };
+        server.run(Command::Numbered { instance, number, digest: [9; 32], action, sender });
+    }
+    let state = &server.state;
+    let holds = state.logged_pools().flat_map(|(va, license)| state.finished_holds(va, license));
+    let expected: &[&str] = if is_new { &["2025", "2026"] } else { &[""] };
+    assert_eq!(Vec::from_iter(holds.map(|hold| hold.version.as_str())), expected);
+    assert_eq!(state.seat_use(0).any(|sum| !sum.by_product.is_empty()), is_new);
+    assert_eq!(state.charges(0..=state.today()).next().is_some(), is_new);
 }
 
 /// A channel gets its second notice before the first one, and has an incident.

@@ -8,7 +8,7 @@ use crate::state::State;
 use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
 
-/// The time in which one product had the same seats of one license, for the same user and label.
+/// The time in which one product had the same seats of one license, for the same user, label and version.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Hold {
     /// Increases over the whole server in the order in which holds are recorded, also across a restore. 0 while it lasts.
@@ -30,6 +30,9 @@ pub struct Hold {
     pub ending: Option<HoldEnding>,
     /// The name of the job or product. Empty before data version 11.
     pub name: SmolStr,
+    /// The type and version of the product. Both are empty before data version 12.
+    pub product: SmolStr,
+    pub version: SmolStr,
 }
 
 /// How a [`Hold`] ended.
@@ -37,7 +40,7 @@ pub struct Hold {
 pub enum HoldEnding {
     /// The product gave the seats back.
     Released,
-    /// The product went on with another count, user, label or virtual account, or began or ceased to borrow.
+    /// The product went on with another count, user, label, version or virtual account, or began or ceased to borrow.
     Changed,
     /// The product stopped renewing, or its borrowing period ended.
     Expired,
@@ -120,6 +123,8 @@ impl State {
             is_borrowed,
             ending: None,
             name: holder.name().into(),
+            product: (*holder.product_type).into(),
+            version: (*holder.software_version).into(),
         }
     }
 }

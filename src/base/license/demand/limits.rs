@@ -17,7 +17,7 @@ pub const PARALLEL_STARTS: u64 = 500;
 pub(crate) const DEMAND_BLOCK: usize = 32;
 /// A block is closed after this time, so that its first entries can expire.
 pub(crate) const LONGEST_BLOCK: u64 = 7 * Millis::DAY;
-/// The blocks of one pool, for about 200,000 requests with their holds, and of all pools: about 115 MB.
+/// The blocks of one pool, for about 200,000 requests with their holds, and of all pools: about 135 MB.
 pub(crate) const MAX_DEMAND_BLOCKS_PER_POOL: usize = 16_000;
 pub(crate) const MAX_DEMAND_BLOCKS: usize = 30_000;
 /// The summaries of all pools and days: about 70 MB. The oldest make room.

@@ -59,6 +59,7 @@ pub fn convert(apply: &mut Apply<'_>) {
     }
     // The end of the maintenance now raises an alert.
     apply.watch_terms_anew();
+    apply.begin_charging();
 }
 
 /// The record that holds an alert.

@@ -194,6 +194,7 @@ impl Apply<'_> {
         let is_old = |at: Millis| at.0 / Millis::DAY < first_day;
         for _ in 0..HISTORY_PER_APPLY {
             let mut found = self.forget_seat_use();
+            found |= self.forget_charge();
             found |= self.forget_old_demand(first_day);
             let mut due = |is_due: bool| {
                 found |= is_due;

@@ -5,6 +5,7 @@ use super::eraser::Eraser;
 use super::limits::{MAX_ERASED_HOSTS, SWEPT_IN_BULK, SWEPT_PER_SECOND};
 use super::{ERASED_PER_COMMAND, NameSweep, PastKey};
 use crate::basics::{Reason, refuse};
+use crate::chargeback::DailyCharge;
 use crate::frozen::version_11::{AlertPlace, store_values};
 use crate::messages::EventValues;
 use crate::seats::SeatUse;
@@ -102,6 +103,10 @@ impl Apply<'_> {
                 let none = || SeatUse { day, va, license, names: names.clone(), ..SeatUse::default() };
                 state.seat_use.edit_or((day, va, license, names.clone()), none, changes).add(&sum);
                 state.seat_use.remove(&(day, va, license, sum.names), changes);
+            }
+            Edit::Charge { sum, payer } => {
+                state.daily_charges.remove(&(sum.day, sum.va, sum.license, sum.payer.clone()), changes);
+                self.merge_charge(DailyCharge { payer: Arc::new(payer), ..sum });
             }
             Edit::Event(event) if state.old_events.contains_key(&event.seq) => {
                 state.old_events.put(event, changes);

@@ -5,6 +5,7 @@ use super::{PastKey, PastTable};
 use crate::alerts::{Alert, DeliveryAttempt, Notice, PastAlert};
 use crate::allocation::{Bypass, RuleKind, RuleTarget, RuleUse};
 use crate::basics::{EventSeq, LicenseId, Millis, TokenId};
+use crate::chargeback::{DailyCharge, Payer};
 use crate::demand::{DenialRecord, Hold};
 use crate::history::Event;
 use crate::messages::ERASED;
@@ -26,6 +27,11 @@ pub(super) enum Edit {
     SeatSum {
         sum: SeatUse,
         names: (String, String),
+    },
+    /// The same for the sum of this payer.
+    Charge {
+        sum: DailyCharge,
+        payer: Payer,
     },
     Event(Event),
     ClearedAlert(PastAlert),
@@ -51,9 +57,13 @@ impl State {
             PastTable::Denials => self.denials.get_next(&number).map(|(number, record)| (*number, record.at))?,
             PastTable::Holds => (*self.demand_blocks.get_next(&number)?.0, Millis(0)),
             PastTable::SeatSums => {
-                let (_, sum) = self.seat_use.get_next(&(day, va, LicenseId(number), Default::default()))?;
-                let key = PastKey { table, day: sum.day, va: sum.va, number: sum.license.0 };
-                return eraser.reaches(Millis(sum.day * Millis::DAY)).then_some(key);
+                let seats = self.seat_use.get_next(&(day, va, LicenseId(number), Default::default()));
+                let seats = seats.map(|(_, sum)| (sum.day, sum.va, sum.license));
+                let charges = self.daily_charges.get_next(&(day, va, LicenseId(number), Arc::<Payer>::default()));
+                let charges = charges.map(|(_, sum)| (sum.day, sum.va, sum.license));
+                let (day, va, license) = seats.into_iter().chain(charges).min()?;
+                let key = PastKey { table, day, va, number: license.0 };
+                return eraser.reaches(Millis(day * Millis::DAY)).then_some(key);
             }
             PastTable::Events => {
                 let old = self.old_events.get_next(&EventSeq(number)).map(|(_, event)| event);
@@ -86,7 +96,10 @@ impl State {
             PastTable::SeatSums => {
                 let sums = self.seat_use.range((day, va, license, Default::default())..).map(|(_, sum)| sum);
                 let of_pool = sums.take_while(|sum| (sum.day, sum.va, sum.license) == (day, va, license));
-                return of_pool.map(|sum| eraser.seat_sum(sum)).collect();
+                let charges =
+                    self.daily_charges.range((day, va, license, Arc::<Payer>::default())..).map(|(_, sum)| sum);
+                let charges = charges.take_while(|sum| (sum.day, sum.va, sum.license) == (day, va, license));
+                return of_pool.map(|sum| eraser.seat_sum(sum)).chain(charges.map(|sum| eraser.charge(sum))).collect();
             }
             PastTable::Bypasses => {
                 let uses = self.rule_uses.range((va, license, RuleKind::Reserve, RuleTarget::FIRST)..);
@@ -156,13 +169,23 @@ impl Eraser {
         (erased != *hold).then_some(erased)
     }
 
-    fn seat_sum(&self, sum: &SeatUse) -> Option<Edit> {
-        let (user, label) = &sum.names;
-        if ["", "*"].contains(&user.as_str()) || !self.covers(user) {
+    /// The label that a sum keeps when it loses its user. `None` if the sum stays as it is.
+    fn remaining_label<'a>(&self, user: &str, label: &'a str) -> Option<&'a str> {
+        if ["", "*"].contains(&user) || !self.covers(user) {
             return None;
         }
-        let label = if self.is_user(label) { String::new() } else { label.clone() };
-        Some(Edit::SeatSum { sum: sum.clone(), names: (String::new(), label) })
+        Some(if self.is_user(label) { "" } else { label })
+    }
+
+    fn seat_sum(&self, sum: &SeatUse) -> Option<Edit> {
+        let label = self.remaining_label(&sum.names.0, &sum.names.1)?;
+        Some(Edit::SeatSum { sum: sum.clone(), names: (String::new(), label.to_owned()) })
+    }
+
+    fn charge(&self, sum: &DailyCharge) -> Option<Edit> {
+        let label = self.remaining_label(&sum.payer.user, &sum.payer.label)?;
+        let payer = Payer { user: SmolStr::default(), label: label.into(), ..Payer::clone(&sum.payer) };
+        Some(Edit::Charge { sum: sum.clone(), payer })
     }
 
     fn event(&self, event: &Event) -> Option<Edit> {

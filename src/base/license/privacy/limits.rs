@@ -2,7 +2,7 @@
 
 /// How long a new server keeps names: a year, and the time to report on it.
 pub const NAME_RETENTION_DAYS: u64 = 400;
-/// The records of one [`crate::Command::EraseUser`]. Each stands for at most about 1,000 rows.
+/// The records of one [`crate::Command::EraseUser`]. Few stand for more than about 1,000 rows.
 pub const ERASED_PER_COMMAND: usize = 100;
 /// The hosts that are erased with one user. A person has a few, so more are the nodes of a compute cluster.
 pub(crate) const MAX_ERASED_HOSTS: usize = 256;

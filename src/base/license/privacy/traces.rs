@@ -132,6 +132,7 @@ impl State {
         }
         self.demand_blocks.rows().flat_map(|block| &block.holds).for_each(|hold| visitor(&hold.user, &hold.host));
         self.seat_use.rows().for_each(|sum| visitor(&sum.names.0, ""));
+        self.daily_charges.rows().for_each(|sum| visitor(&sum.payer.user, ""));
         self.reporters.rows().for_each(|reporter| visitor("", &reporter.name()));
         for mut values in self.events(0).filter_map(|event| event.values.as_deref()).cloned() {
             values.visit(&mut |field| match field {
@@ -189,6 +190,8 @@ impl State {
                     open_denials += whole();
                     continue;
                 }
+                // It repeats the user of registered products.
+                Record::RunningCharge(_) => continue,
                 // It repeats the user of its rule.
                 Record::RuleUse(rule) => (Trace::ProductNotes, count(rule.bypass.as_slice(), eraser)),
                 other => (trace_of(other), whole()),
@@ -206,7 +209,7 @@ impl State {
 const fn trace_of(record: &Record) -> Trace {
     match record {
         Record::Denial(_) => Trace::Denials,
-        Record::SeatUse(_) => Trace::SeatSums,
+        Record::SeatUse(_) | Record::DailyCharge(_) => Trace::SeatSums,
         Record::OldEvent(_) => Trace::Events,
         Record::OldAudit(_) => Trace::AuditEntries,
         Record::Alert(_)

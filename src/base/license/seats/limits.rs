@@ -10,5 +10,7 @@ pub const IDLE_JOB_SECONDS: u64 = 60;
 pub const BORROW_MARGIN: u64 = Millis::HOUR;
 /// The pairs of user and label with their own sum, for a pool and a day. Jobs may each invent a name.
 pub const SEAT_USERS_PER_DAY: usize = 1_000;
-/// All such sums: about 150 MB. The oldest make room.
+/// The versions of products that have their own part in one such sum. The others are summed as `*`.
+pub(crate) const MAX_PRODUCTS_PER_SUM: usize = 250;
+/// All such sums: about 180 MB. The oldest make room.
 pub const MAX_SEAT_SUMS: usize = 500_000;

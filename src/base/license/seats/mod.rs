@@ -10,9 +10,9 @@ mod records;
 pub(crate) use apply::borrow::{AWAITED, borrowed_days};
 pub(crate) use apply::{lease_of, still_held};
 pub use limits::{BORROW_MARGIN, IDLE_JOB_SECONDS, LEASES_PER_COMMAND, MAX_SEAT_SUMS, SEAT_USERS_PER_DAY};
-pub use records::{Claim, Seat, SeatUse, Silent, Unreturned};
+pub use records::{Claim, ProductUse, Seat, SeatUse, Silent, Unreturned};
 
-use crate::basics::{AccountId, Cause, Digest32, InstanceId, LicenseId, Millis, VirtualAccountId};
+use crate::basics::{AccountId, Cause, Digest32, GroupId, InstanceId, LicenseId, Millis, VirtualAccountId};
 use crate::pools::Pool;
 use crate::products::Instance;
 use crate::state::{Index, State};
@@ -169,8 +169,12 @@ impl State {
     /// The groups that the seat-hours of a product count for. A product in no group has one empty name.
     #[must_use]
     pub fn group_names(&self, instance: &Instance) -> Vec<SmolStr> {
-        let groups = instance.holder.iter().flat_map(|holder| &holder.groups);
-        let names = Vec::from_iter(groups.filter_map(|id| Some(self.allocation_group(*id)?.name.as_str().into())));
+        self.names_of_groups(instance.groups())
+    }
+
+    pub(crate) fn names_of_groups(&self, groups: &[GroupId]) -> Vec<SmolStr> {
+        let names =
+            Vec::from_iter(groups.iter().filter_map(|id| Some(self.allocation_group(*id)?.name.as_str().into())));
         if names.is_empty() { vec![SmolStr::default()] } else { names }
     }
 

@@ -1,9 +1,11 @@
 //! Seats, claims, and the daily sums of their use.
 
+use super::limits::MAX_PRODUCTS_PER_SUM;
 use crate::allocation::SeatRule;
-use crate::basics::{AUTHORIZATION_LIFE, InstanceId, LicenseId, Millis, VirtualAccountId};
+use crate::basics::{AUTHORIZATION_LIFE, GroupId, InstanceId, LicenseId, Millis, VirtualAccountId};
 use crate::products::Instance;
 use serde::{Deserialize, Serialize};
+use smol_str::SmolStr;
 
 /// A license that a product holds with a lease, or has borrowed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -95,6 +97,15 @@ impl Instance {
         self.borrowed().max().filter(|_| self.borrowed().count() == self.usage.len())
     }
 
+    pub(crate) fn groups(&self) -> &[GroupId] {
+        self.holder.as_deref().map_or(&[], |holder| holder.groups.as_slice())
+    }
+
+    /// Whether both have the same product type and version.
+    pub(crate) fn is_same_product(&self, other: &Self) -> bool {
+        self.product_type == other.product_type && self.software_version == other.software_version
+    }
+
     pub(crate) fn no_use(&self, license: LicenseId, day: u64) -> SeatUse {
         let names = (self.user_key().to_owned(), self.name_for(SeatRule::Reservation).to_owned());
         SeatUse { day, va: self.va, license, names, ..SeatUse::default() }
@@ -125,6 +136,16 @@ pub struct SeatUse {
     pub given_up: u64,
     pub waited: u64,
     pub longest_wait: u64,
+    /// The parts of `held`, sorted. Time from before data version 12 is in none of them.
+    pub by_product: Vec<ProductUse>,
+}
+
+/// The part of a [`SeatUse`] that one version of a product has held.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ProductUse {
+    pub product: SmolStr,
+    pub version: SmolStr,
+    pub held: u64,
 }
 
 impl SeatUse {
@@ -134,6 +155,25 @@ impl SeatUse {
         self.given_up += other.given_up;
         self.waited = self.waited.saturating_add(other.waited);
         self.longest_wait = self.longest_wait.max(other.longest_wait);
+        other.by_product.iter().for_each(|part| self.add_product(part.clone()));
+    }
+
+    fn add_product(&mut self, mut more: ProductUse) {
+        let parts = &mut self.by_product;
+        let find = |parts: &[ProductUse], more: &ProductUse| {
+            parts.binary_search_by(|part| (&part.product, &part.version).cmp(&(&more.product, &more.version)))
+        };
+        if parts.len() >= MAX_PRODUCTS_PER_SUM && find(parts, &more).is_err() {
+            more = ProductUse { product: "*".into(), version: "*".into(), held: more.held };
+        }
+        match find(parts, &more) {
+            Ok(index) => parts[index].held = parts[index].held.saturating_add(more.held),
+            Err(index) => {
+                // Most sums have one product.
+                parts.reserve_exact(1);
+                parts.insert(index, more);
+            }
+        }
     }
 }
 

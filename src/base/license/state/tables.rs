@@ -17,6 +17,7 @@ use crate::basics::{
     AccountId, Digest32, EventSeq, GroupId, InstanceId, LicenseId, Millis, TokenId, VendorId, VirtualAccountId,
 };
 use crate::certificates::{BrowserCertificate, CaLineage, ServerCertificate};
+use crate::chargeback::{ChargingStart, DailyCharge, Payer, RunningCharge};
 use crate::command::RequestRecord;
 use crate::demand::{DemandBlock, DemandTotals, DenialRecord, HistoryStart, HoldNote, LastHold, PoolDay, UnmetDemand};
 use crate::frozen::version_11::{self, AlertPlace, StoredAlertValues};
@@ -266,6 +267,9 @@ records! {
     67 HistoryStart = maybe HistoryStart, history_start;
     68 AddressNote(instance: InstanceId) = map StoredAddressNote, address_notes;
     69 Advertised(node_id: u64) = map Advertised, advertised;
+    70 RunningCharge(va: VirtualAccountId, license: LicenseId, payer: Arc<Payer>) = map RunningCharge, running_charges;
+    71 DailyCharge(day: u64, va: VirtualAccountId, license: LicenseId, payer: Arc<Payer>) = map DailyCharge, daily_charges;
+    72 ChargingStart = maybe ChargingStart, charging_start;
 }
 
 impl State {
@@ -328,6 +332,7 @@ key_parts! {
     Digest32: |part| part;
     String: |part| part;
     (String, String): |part| [part.0.as_bytes(), &[0], part.1.as_bytes()].concat();
+    Arc<Payer>: |part| part.key_bytes();
     Udi: |part| [part.pid.as_bytes(), &[0], part.sn.as_bytes()].concat();
     AlertKey: |part| [&[part.kind as u8 + 1], part.source.as_bytes()].concat();
     AlertPlace: |part| match part {

@@ -5,6 +5,7 @@ use crate::demand::{Hold, HoldEnding, HoldNote, LastHold};
 use crate::products::Instance;
 use crate::seats::{BORROW_MARGIN, Seat};
 use crate::state::Apply;
+use smol_str::SmolStr;
 use std::sync::Arc;
 
 /// Hold numbers follow the clock, so that those after a restore are higher than the lost ones. This many fit into a
@@ -27,7 +28,11 @@ impl Apply<'_> {
         let margin = if is_borrowed { BORROW_MARGIN } else { 0 };
         let end = seat.until.map_or(self.now, |until| until.plus(margin).clamp(seat.counted_from(), self.now));
         self.sum_seat(holder, seat, end);
-        let hold = self.state.hold(holder, seat, is_borrowed);
+        let mut hold = self.state.hold(holder, seat, is_borrowed);
+        if !self.state.is_upgraded() {
+            hold.product = SmolStr::default();
+            hold.version = SmolStr::default();
+        }
         let note = self.state.hold_notes.remove(&(holder.id, seat.license, hold.start), self.changes);
         // A product that is told to release its seats does so within a lease, unless it has begun to work again.
         let told = note.and_then(|note| note.reclaimed);

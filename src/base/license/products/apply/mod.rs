@@ -52,6 +52,7 @@ impl Apply<'_> {
         let mut moved = Instance { va: to, over_used: Rare::default(), ..(*old).clone() };
         self.recount(&mut moved, &[]);
         self.sum_seats(&old, &mut moved);
+        self.recharge(Some(&old), Some(&moved));
         // It is the newest holder there.
         moved.claims = old.claims.iter().map(|c| Claim { rank: self.state.in_use(to, c.license), ..*c }).collect();
         self.state.index.remove_instance(account, &old);
@@ -125,6 +126,7 @@ impl Apply<'_> {
         let new = Arc::new(instance);
         if let Some(old) = self.state.instances.put(new.clone(), self.changes) {
             self.state.index.move_instance(&old, &new);
+            self.recharge(Some(&old), Some(&new));
             self.follow_faults(Some(&old), Some(&new));
         }
     }
@@ -148,6 +150,7 @@ impl Apply<'_> {
 
         let account = self.state.virtual_account(instance.va)?.account;
         self.state.index.remove_instance(account, &instance);
+        self.recharge(Some(&instance), None);
         self.leave_queue(&instance);
         self.retire_past_wait(&instance, account);
         self.withdraw_demands(&instance);

@@ -5,14 +5,16 @@ use crate::basics::{LicenseId, Millis};
 use crate::demand::HoldEnding;
 use crate::pools::MAX_USAGE_DAYS;
 use crate::products::Instance;
-use crate::seats::{MAX_SEAT_SUMS, SEAT_USERS_PER_DAY, Seat, SeatUse};
+use crate::seats::{MAX_SEAT_SUMS, ProductUse, SEAT_USERS_PER_DAY, Seat, SeatUse};
 use crate::state::Apply;
 
 impl Apply<'_> {
     /// Ends the holds of `old` that `new` does not have in the same way.
     pub fn sum_seats(&mut self, old: &Instance, new: &mut Instance) {
         let has_same_name = |rule| old.name_for(rule) == new.name_for(rule);
-        let is_same_holder = old.va == new.va && has_same_name(SeatRule::Cap) && has_same_name(SeatRule::Reservation);
+        let is_same_product = old.is_same_product(new) || !self.state.is_upgraded();
+        let is_same_holder =
+            old.va == new.va && is_same_product && has_same_name(SeatRule::Cap) && has_same_name(SeatRule::Reservation);
         for seat in old.seats.iter() {
             let is_borrowed = seat.until.is_some();
             let Some(next) = new.seat(seat.license) else {
@@ -46,7 +48,12 @@ impl Apply<'_> {
             let start = Millis(day * Millis::DAY);
             let period = start..start.plus(Millis::DAY).min(end);
             // The hold that ends last pays for the time that several share.
-            let more = self.state.unshared_use(holder, seat, period, |_| true);
+            let mut more = self.state.unshared_use(holder, seat, period, |_| true);
+            if more.held > 0 && self.state.is_upgraded() {
+                let product = (*holder.product_type).into();
+                let version = (*holder.software_version).into();
+                more.by_product = vec![ProductUse { product, version, held: more.held }];
+            }
             self.sum_groups((holder.va, seat.license), day, &self.state.group_names(holder), more.held);
             self.add_use(more);
         }

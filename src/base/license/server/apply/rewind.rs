@@ -76,6 +76,7 @@ impl Apply<'_> {
         self.redate_products(present);
         self.redate_demand(present);
         self.redate_pools(present);
+        self.rewind_charges();
         self.state.index = Index::of(self.state);
 
         self.evaluate_anew();
