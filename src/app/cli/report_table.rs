@@ -42,7 +42,7 @@ pub struct Args {
     /// Only the license with exactly this tag or name.
     #[arg(long, value_name = "LICENSE", requires = "name")]
     license: Option<String>,
-    /// For seat-use: sum by user, group, label or virtual-account. For changes: who made them.
+    /// For seat-use: sum by user, group, label, product or virtual-account. For changes: who made them.
     #[arg(long, value_name = "NAME", requires = "name")]
     by: Option<String>,
     /// For seat-history: only those who held seats at this time (UTC, unless it has an offset).

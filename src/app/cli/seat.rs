@@ -21,6 +21,8 @@ const COLUMNS: &[&str] = &[
     "heldBackUntil",
     "idleSince",
     "instanceId",
+    "productType",
+    "softwareVersion",
 ];
 
 /// Manage floating seats, borrowed licenses and the queue.

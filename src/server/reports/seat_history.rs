@@ -28,6 +28,8 @@ const COLUMNS: &[Column] = &[
     column("Borrowed").minor(),
     column("Ending").detail(),
     column("Name"),
+    column("Product"),
+    column("Version").minor(),
     // Scripts read the cursor from the last column.
     numbers("Cursor").optional(),
 ];
@@ -85,8 +87,12 @@ pub(crate) fn table(scope: &Scope<'_>, asked: &Asked) -> Table {
     let is_wanted = |hold: &Hold| {
         // The state time of an idle server lags behind the clock.
         let end = if hold.ending.is_some() { hold.end } else { Millis(u64::MAX) };
-        let is_found =
-            || [&hold.user, &hold.host, &hold.label, &hold.name].iter().any(|text| folded(text).contains(&search));
+        let is_found = || {
+            // Together, so that `solver 2026` finds one version.
+            let product = format!("{} {}", hold.product, hold.version);
+            let texts: [&str; 5] = [&hold.user, &hold.host, &hold.label, &hold.name, &product];
+            texts.iter().any(|text| folded(text).contains(&search))
+        };
         // A running hold has the number 0, so it follows no cursor.
         after.is_none_or(|after| hold.number > after)
             // Both ends count, because a denial and a release can share a millisecond.
@@ -110,7 +116,7 @@ pub(crate) fn table(scope: &Scope<'_>, asked: &Asked) -> Table {
         None => finished.sort_unstable_by_key(|(_, hold)| Reverse(hold.number)),
     }
     let table = Table::found(asked, COLUMNS, holds, |(pool, hold)| row(scope, pool, hold).into())
-        .search("User, host, label or name")
+        .search("User, host, label, name or product")
         .empty("No floating seats were used.")
         .choice("license", "All licenses", super::seats::license_choices(scope))
         .period("From")
@@ -134,6 +140,8 @@ fn row(scope: &Scope<'_>, pool: &Held<'_>, hold: &Hold) -> Vec<Cell> {
         if hold.is_borrowed { "yes" } else { "no" },
         hold.ending.map_or("running", |ending| ending.as_str()),
         hold.name.as_str(),
+        hold.product.as_str(),
+        hold.version.as_str(),
         is_finished.then(|| hold.number.to_string())
     ]
 }

@@ -1,9 +1,9 @@
-//! The report about holding floating seats, and waiting for them.
+//! The chargeback: for how long products held licenses, and waited for floating seats.
 
 use super::history::Held;
 use super::licenses::{day, first_day};
 use super::{BadFilter, Scope, denials};
-use license::{HISTORY_DAYS, LicenseId, MAX_SEAT_SUMS, MAX_USAGE_DAYS, Millis, SeatUse, VirtualAccountId};
+use license::{HISTORY_DAYS, LicenseId, MAX_SEAT_SUMS, MAX_USAGE_DAYS, Millis, SeatUse, State, VirtualAccountId};
 use std::collections::BTreeMap;
 use std::ops::{Range, RangeInclusive};
 use web::cell::{Cell, hundredths};
@@ -18,14 +18,16 @@ enum SumBy {
     User,
     Label,
     Group,
+    Product,
     VirtualAccount,
 }
 
 /// The values of the filter `by`, with their texts.
-const CHOICES: [(&str, &str, SumBy); 4] = [
+const CHOICES: [(&str, &str, SumBy); 5] = [
     ("user", "By user", SumBy::User),
     ("group", "By group", SumBy::Group),
     ("label", "By label", SumBy::Label),
+    ("product", "By product", SumBy::Product),
     ("virtual-account", "By virtual account", SumBy::VirtualAccount),
 ];
 
@@ -56,18 +58,19 @@ pub(crate) fn check(_: &Scope<'_>, asked: &Asked) -> Result<(), BadFilter> {
     }
     Err(BadFilter::new(
         format!("seat-hours cannot be summed by `{by}`"),
-        "choose user, group, label or virtual-account",
+        "choose user, group, label, product or virtual-account",
     ))
 }
 
 pub(crate) fn table(scope: &Scope<'_>, asked: &Asked) -> Table {
     let (table, search) = match SumBy::of(asked) {
         SumBy::Group => (by_group(scope, asked), "License or group"),
+        SumBy::Product => (by_product(scope, asked), "License, product or version"),
         by => (by_names(scope, asked, by), "License, user or label"),
     };
     table
         .search(search)
-        .empty("No floating seats were used.")
+        .empty("No licenses were used.")
         .choice("by", "By user and label", CHOICES.map(|(name, text, _)| (name, text)))
         .period("From")
 }
@@ -102,10 +105,10 @@ fn by_names(scope: &Scope<'_>, asked: &Asked, by: SumBy) -> Table {
     let accounts: BTreeMap<_, _> = scope.places_with_history().map(|(account, va)| (va, account)).collect();
     let pools = scope.floating_pools();
     let running = pools.iter().flat_map(|pool| state.running_use(pool.va, pool.license, period.clone()));
-    let running = Vec::from_iter(running.map(|(_, sum)| sum));
+    let unstored = Vec::from_iter(running.map(|(_, sum)| sum).chain(unleased_sums(state, days.clone(), by)));
     let stored = state.seat_use(*days.start()).take_while(|sum| sum.day <= *days.end());
     let is_shown = |sum: &&SeatUse| sum.day <= *days.end() && accounts.contains_key(&sum.va);
-    let mut parts = Vec::from_iter(stored.chain(&running).filter(is_shown));
+    let mut parts = Vec::from_iter(stored.chain(&unstored).filter(is_shown));
     // A map of the sums would take as much memory as the state has for them.
     parts.sort_unstable_by_key(|part| by.key(part));
     let pool_of = |part: &SeatUse| Held::of(state, *accounts.get(&part.va)?, part.va, part.license);
@@ -128,26 +131,95 @@ fn by_names(scope: &Scope<'_>, asked: &Asked, by: SumBy) -> Table {
     })
 }
 
-/// A product in two groups counts in both. Waits are not recorded by group.
+/// The hours of licenses without a lease, with one sum for each row.
+fn unleased_sums(state: &State, days: RangeInclusive<u64>, by: SumBy) -> impl Iterator<Item = SeatUse> {
+    let parts = state.charges(days).map(move |charge| {
+        let user = if by.has_user() { charge.payer.user.as_str() } else { "" };
+        let label = if by.has_label() { charge.payer.label.as_str() } else { "" };
+        ((charge.va, charge.license, (user, label)), charge.held)
+    });
+    totals(parts).into_iter().map(|((va, license, (user, label)), held)| SeatUse {
+        va,
+        license,
+        names: (user.to_owned(), label.to_owned()),
+        held,
+        ..SeatUse::default()
+    })
+}
+
+/// A product in two groups counts in both.
 fn by_group(scope: &Scope<'_>, asked: &Asked) -> Table {
-    let columns = [column("License"), column("Virtual Account"), column("Group"), numbers("Seat-hours")];
     let state = scope.state;
     let (days, period) = period(scope, asked);
     let pools = scope.floating_pools();
-    let sums = pools.iter().flat_map(|pool| {
+    let seats = pools.iter().flat_map(|pool| {
         let stored = state.pool_days(pool.va, pool.license, days.clone()).flat_map(|day| day.by_group.clone());
         let running = state
             .running_use(pool.va, pool.license, period.clone())
             .flat_map(|(holder, sum)| state.group_names(holder).into_iter().map(move |group| (group, sum.held)));
-        let mut sums = BTreeMap::<_, u64>::new();
-        for (group, held) in stored.chain(running).filter(|(_, held)| *held > 0) {
-            let sum = sums.entry(group).or_default();
-            *sum = sum.saturating_add(held);
-        }
-        sums.into_iter().map(move |(group, held)| (pool, group, held))
+        stored.chain(running).map(move |(group, held)| ((pool.va, pool.license, group), held))
     });
-    Table::indexed(asked, &columns, &Vec::from_iter(sums), |(pool, group, held)| {
-        cells![pool.license_link(state), pool.va_link(scope), group.as_str(), duration(*held, Millis::HOUR)]
+    let unleased = state.charges(days.clone()).flat_map(|charge| {
+        charge.groups.iter().map(move |group| ((charge.va, charge.license, group.clone()), charge.held))
+    });
+    hours_table(scope, asked, &[column("Group")], totals(seats.chain(unleased)), |group| cells![group.as_str()])
+}
+
+fn by_product(scope: &Scope<'_>, asked: &Asked) -> Table {
+    let state = scope.state;
+    let (days, period) = period(scope, asked);
+    let stored = state.seat_use(*days.start()).take_while(|sum| sum.day <= *days.end()).flat_map(|sum| {
+        let known = sum.by_product.iter().map(|part| ((part.product.as_str(), part.version.as_str()), part.held));
+        // The hours from before an upgrade have no product.
+        let unknown = sum.by_product.iter().fold(sum.held, |rest, part| rest.saturating_sub(part.held));
+        known.chain([(("", ""), unknown)]).map(move |(product, held)| ((sum.va, sum.license, product), held))
+    });
+    let pools = scope.floating_pools();
+    let running = pools.iter().flat_map(|pool| state.running_use(pool.va, pool.license, period.clone()));
+    let running = running
+        .map(|(holder, sum)| ((sum.va, sum.license, (&*holder.product_type, &*holder.software_version)), sum.held));
+    let unleased = state.charges(days.clone()).map(|charge| {
+        let product = (charge.payer.product.as_str(), charge.payer.version.as_str());
+        ((charge.va, charge.license, product), charge.held)
+    });
+    let sums = totals(stored.chain(running).chain(unleased));
+    let columns = [column("Product"), column("Version")];
+    hours_table(scope, asked, &columns, sums, |&(product, version)| cells![product, version])
+}
+
+/// Licenses times milliseconds for each pool and name.
+type Totals<N> = BTreeMap<(VirtualAccountId, LicenseId, N), u64>;
+
+fn totals<N: Ord>(parts: impl Iterator<Item = ((VirtualAccountId, LicenseId, N), u64)>) -> Totals<N> {
+    let mut totals = Totals::new();
+    for (key, held) in parts.filter(|(_, held)| *held > 0) {
+        let total = totals.entry(key).or_default();
+        *total = total.saturating_add(held);
+    }
+    totals
+}
+
+/// The totals that the user may see, without waits, which are recorded only by user and label.
+fn hours_table<N>(
+    scope: &Scope<'_>,
+    asked: &Asked,
+    name_columns: &[Column],
+    totals: Totals<N>,
+    name_cells: impl Fn(&N) -> Vec<Cell>,
+) -> Table {
+    let state = scope.state;
+    let columns =
+        [&[column("License"), column("Virtual Account")][..], name_columns, &[numbers("Seat-hours")]].concat();
+    let accounts: BTreeMap<_, _> = scope.places_with_history().map(|(account, va)| (va, account)).collect();
+    let mut rows = Vec::from_iter(totals.into_iter().filter_map(|((va, license, name), held)| {
+        Some((Held::of(state, *accounts.get(&va)?, va, license)?, name, held))
+    }));
+    rows.sort_by_cached_key(|(pool, ..)| proto::natural(pool.name));
+    Table::indexed(asked, &columns, &rows, |(pool, name, held)| {
+        let mut row = cells![pool.license_link(state), pool.va_link(scope)];
+        row.extend(name_cells(name));
+        row.push(duration(*held, Millis::HOUR));
+        row
     })
 }
 
@@ -168,7 +240,18 @@ pub(crate) fn gaps(scope: &Scope<'_>, asked: &Asked) -> Vec<String> {
     if SumBy::of(asked) == SumBy::Group {
         gaps.extend(days_without_groups(scope, asked));
     }
+    let missing_until = state.charges_missing_until();
+    if first_day(scope, asked).max(kept) <= missing_until && has_unleased_licenses(scope) {
+        let day = Millis(missing_until * Millis::DAY).day();
+        gaps.push(format!("The hours of licenses without a lease are incomplete up to {day}."));
+    }
     gaps
+}
+
+fn has_unleased_licenses(scope: &Scope<'_>) -> bool {
+    let state = scope.state;
+    let mut licenses = scope.places_with_history().flat_map(|(_, va)| state.licenses_with_usage(va));
+    licenses.any(|id| state.license(id).is_none_or(|license| license.policy.lease_seconds == 0))
 }
 
 /// The sums by user can be older than the first summary, as after an upgrade.

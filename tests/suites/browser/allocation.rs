@@ -280,7 +280,11 @@ fn scripts_read_the_seat_history(site: &Site<'_>, denied_at: &str) {
     assert_eq!(column(&archived, "user"), ["chief"]);
     assert_eq!(site.json(&format!("{history} --after {}", archived[0]["cursor"])), json!([]));
     let table = site.rest("GET", "reports/seat-history?license=MESH&after=0&maxRows=5", &Value::Null);
-    assert_eq!(table["rows"][0]["values"][12], archived[0]["cursor"].to_string());
+    assert_eq!(table["rows"][0]["values"][14], archived[0]["cursor"].to_string());
+    let seat = &site.json("seat list --license MESH")[0];
+    let hold = &site.json(history)[0];
+    assert!(seat["productType"].is_string() && seat["softwareVersion"].is_string());
+    assert_eq!([&hold["product"], &hold["version"]], [&seat["productType"], &seat["softwareVersion"]]);
     assert_eq!(site.json("report show seat-use --by virtual-account --search mesh").as_array().unwrap().len(), 1);
     site.says("report show seat-use --from 2020-01-01 --until 2020-01-31", 0, "Period: 2020-01-01 to 2020-01-31");
     site.says(&format!("{history} --at yesterday"), 1, "is not a time");

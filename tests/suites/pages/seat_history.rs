@@ -1,6 +1,7 @@
 //! The seat history, the way to it from a denial, the chargeback, and the use by hour of the week.
 
 use super::*;
+use fixtures::rig;
 use fixtures::workloads::{JobPool, TAG};
 
 /// The pages over the state of a pool.
@@ -96,7 +97,7 @@ async fn the_history_has_finished_and_running_holds_and_filters_them() {
     let (scene, today) = (Scene::of(&pool).await, Millis(pool.now).day());
     assert_eq!(
         scene.lines("/reports/seat-history?").await[0],
-        "User,Host,Label,License,Virtual Account,Count,Start,End,Wait (min),Borrowed,Ending,Name,Cursor"
+        "User,Host,Label,License,Virtual Account,Count,Start,End,Wait (min),Borrowed,Ending,Name,Product,Version,Cursor"
     );
     assert_eq!(
         scene.fields("/reports/seat-history?", &[0, 1, 4, 5, 8, 9, 10]).await,
@@ -131,6 +132,76 @@ async fn a_hold_is_found_by_the_name_of_its_job() {
     assert_eq!(found("slurm-42").await, ["node-7 running slurm-42"]);
 }
 
+/// Asks for the pool's license as this version, for Ann.
+fn run_version(pool: &mut JobPool, instance: InstanceId, version: &str, count: u64) {
+    let number = pool.state.instance(instance).unwrap().number() + 1;
+    let sender =
+        Sender { user: "ann".into(), software_version: version.into(), seats: Some(Vec::new()), ..Sender::default() };
+    let action = InstanceAction::Authorize { usage: vec![(TAG.into(), count)] };
+    pool.run(Command::Numbered { instance, number, digest: [0; 32], action, sender });
+}
+
+#[tokio::test]
+async fn the_seats_the_history_and_the_chargeback_name_product_and_version() {
+    let mut pool = JobPool::of_version(OLDEST_DATA_VERSION, 5);
+    let job = pool.start("lab-1", "");
+    run_version(&mut pool, job, "2024", 1);
+    pool.pass(Millis::HOUR);
+    run_version(&mut pool, job, "2024", 0);
+    pool.run(Command::UseDataVersion { version: DATA_VERSION });
+    for (version, count) in [("2025", 2), ("2026", 3)] {
+        run_version(&mut pool, job, version, count);
+        pool.pass(Millis::HOUR);
+    }
+    let scene = Scene::of(&pool).await;
+    assert!(scene.lines("/seats?q=2026").await[1].ends_with(",PI,2026"));
+    let found = async |text: &str| scene.fields(&format!("/reports/seat-history?q={text}"), &[10, 12, 13]).await;
+    assert_eq!(found("").await, ["running PI 2026", "changed PI 2025", "released  "]);
+    assert_eq!(found("pi+2025").await, ["changed PI 2025"]);
+    let path = "/reports/seat-use?by=product";
+    assert_eq!(scene.lines(path).await[0], "License,Virtual Account,Product,Version,Seat-hours");
+    assert_eq!(scene.fields(path, &[2, 3, 4]).await, ["  1.00", "PI 2025 2.00", "PI 2026 3.00"]);
+    scene.get(path).await.lacks("without a lease are incomplete");
+}
+
+#[tokio::test]
+async fn the_chargeback_includes_licenses_without_a_lease_from_the_upgrade_on() {
+    let mut pool = JobPool::of_version(OLDEST_DATA_VERSION, 1);
+    pool.sell(vec![rig::entitlement(TAG, vec![rig::perpetual(5)])]);
+    let add = vec![(MemberKind::User, "ann".into())];
+    pool.run(Command::ChangeGroup { va: pool.va, name: "design".into(), add, remove: vec![], replace: false });
+    pool.run(rig::create_token(pool.va, [8; 32], 30, 0, false));
+    let not_before = Millis(pool.now);
+    let not_after = not_before.plus(300 * Millis::DAY);
+    let certificate = IdCertificate { serial: [8; 16], key_hash: [8; 32], not_before, not_after };
+    let Outcome::Registered(product) = pool.run(rig::register([8; 32], 8, certificate)) else { panic!() };
+    run_version(&mut pool, product.instance, "2025", 2);
+    pool.pass(Millis::DAY);
+    pool.run(Command::UseDataVersion { version: DATA_VERSION });
+    let upgraded = Millis(pool.now);
+    pool.pass(3 * Millis::DAY);
+    run_version(&mut pool, product.instance, "2026", 1);
+    pool.pass(Millis::HOUR);
+    let lab = create_lab(&mut pool);
+
+    let scene = Scene::of(&pool).await;
+    let by = |name: &str| format!("/reports/seat-use?by={name}");
+    assert_eq!(scene.fields(&by("product"), &[3, 4]).await, ["2025 144.00", "2026 1.00"]);
+    assert_eq!(scene.fields(&by("user"), &[2, 3]).await, ["ann 145.00"]);
+    assert_eq!(scene.fields(&by("group"), &[2, 3]).await, ["design 145.00"]);
+    assert_eq!(scene.fields(&by("virtual-account"), &[2]).await, ["145.00"]);
+    scene.get(&by("")).await.says(&format!("without a lease are incomplete up to {}", upgraded.day()));
+    let next_day = format!("{0}&from={1}&until={1}", by("user"), upgraded.plus(Millis::DAY).day());
+    assert_eq!(scene.fields(&next_day, &[3]).await, ["48.00"]);
+    scene.get(&next_day).await.lacks("are incomplete");
+
+    let reader = scene.reader_of(lab).await;
+    for name in ["", "group", "product"] {
+        let file = scene.gui.get(&format!("{}&format=csv", by(name)), &reader).await;
+        assert_eq!(file.0.body().lines().count(), 1, "{name}");
+    }
+}
+
 #[tokio::test]
 async fn a_denial_links_to_the_holders_of_its_moment() {
     let scene = Scene::of(&monday()).await;
@@ -150,7 +221,7 @@ async fn a_cursor_gives_each_finished_hold_once_and_warns_of_deleted_ones() {
     let after = |cursor: &str| format!("/reports/seat-history?after={cursor}");
     let scene = Scene::of(&pool).await;
     assert_eq!(scene.fields(&after("0"), &[0]).await, ["joe", "ann"]);
-    let cursor = scene.fields(&after("0"), &[12]).await.pop().unwrap();
+    let cursor = scene.fields(&after("0"), &[14]).await.pop().unwrap();
     assert_eq!(scene.fields(&after(&cursor), &[0]).await, [""; 0]);
 
     pool.end(bob);
@@ -215,7 +286,7 @@ async fn only_those_who_see_a_virtual_account_see_its_history_even_after_its_del
     pool.run(Command::DeleteVirtualAccount { va: lab });
     for (scene, name) in [(before, "Site / Lab"), (Scene::of(&pool).await, "Site / Lab (deleted ")] {
         let reader = scene.reader_of(default).await;
-        for report in ["seat-history?", "seat-use?", "seat-use?by=group", "use-by-hour?"] {
+        for report in ["seat-history?", "seat-use?", "seat-use?by=group", "seat-use?by=product", "use-by-hour?"] {
             let path = format!("/reports/{report}&format=csv");
             scene.get(&path).await.has(name);
             assert_eq!(scene.gui.get(&path, &reader).await.0.body().lines().count(), 1, "{report}");

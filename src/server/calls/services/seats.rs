@@ -179,6 +179,8 @@ pub(super) fn holder(
         idle_count: idle.map_or(0, |(count, _)| instance.count(license).min(*count)),
         idle_since: time(idle.map(|(_, since)| *since)),
         removed: state.instance(instance.id).is_none(),
+        product_type: instance.product_type.to_string(),
+        software_version: instance.software_version.to_string(),
         host: instance.host().unwrap_or_default().to_owned(),
     }
 }

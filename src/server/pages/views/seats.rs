@@ -95,6 +95,8 @@ pub const HOLDERS: &[Column] = &[
     numbers("Count").by("count"),
     column("Since").by("since"),
     column("Host").by("host"),
+    column("Product").by("productType"),
+    column("Version").by("softwareVersion").minor(),
 ];
 
 pub fn holder(scope: &Scope<'_>, seat: &Seat, may: bool) -> Row {
@@ -115,7 +117,9 @@ pub fn holder(scope: &Scope<'_>, seat: &Seat, may: bool) -> Row {
         &seat.label,
         seat.count,
         since,
-        &seat.host
+        &seat.host,
+        &seat.product_type,
+        &seat.software_version
     ];
     Row::new(
         cells,
