@@ -356,7 +356,7 @@ async fn reports_have_exact_numbers_over_several_days() {
             ],
         ),
         ("use-by-product?", &["Base,TEST,TEST / TEST2,2,51,34,52,100"]),
-        ("ending-soon?", &["Base,TEST / TEST2,2027-01-22,30,70,51,19,0,0"]),
+        ("ending-soon?", &["Base,TEST / TEST2,2027-01-22,30,70,51,18,0,0"]),
         ("ending-soon?until=2027-01-21", &[]),
         ("products?", &["TEST,TEST / TEST2,2,0,1,1,0,0"]),
     ];

@@ -294,8 +294,12 @@ impl<'a> Apply<'a> {
             Command::RemoveReporter { account, udi } => self.remove_reporter(*account, udi),
             Command::CheckOldLicenses { account, old } => self.check_old_licenses(*account, old),
             Command::ConvertOldLicenses { account, old } => self.convert_old_licenses(*account, old),
-            Command::RemoveInstance { instance } => self.remove_instance(*instance),
-            Command::TransferInstance { instance, to } => self.transfer_instance(*instance, *to),
+            Command::RemoveInstance { instance } => {
+                self.with_departure(*instance, |apply| apply.remove_instance(*instance))
+            }
+            Command::TransferInstance { instance, to } => {
+                self.with_departure(*instance, |apply| apply.transfer_instance(*instance, *to))
+            }
             Command::SetLocation { instance, location } => self.set_location(*instance, location),
             Command::SetSyncSchedule { account, schedule } => self.set_sync_schedule(*account, *schedule),
             Command::ChangeUser { name, change } => self.change_user(name, change),

@@ -1,6 +1,7 @@
 //! Changes of pools: usage, terms and time. After all changes, substitution, compliance and alerts are updated.
 
 mod alerts;
+mod departures;
 
 use super::{BOUNDARIES_PER_APPLY, Excess, Pool, SHORTAGE_GROWTH, UsageDay, UsageHistory, net_loans};
 use crate::alerts::AlertKind;
