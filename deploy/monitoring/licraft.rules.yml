@@ -62,7 +62,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} licenses of {{ $labels.license }} are denied"
-          description: "`licraft license demand` shows who needs them in {{ $labels.account }}/{{ $labels.virtual_account }}, and why."
+          description: "`licraft report show denials --unmet` shows who needs them in {{ $labels.account }}/{{ $labels.virtual_account }}, and why."
 
       - alert: LicraftQueueSlow
         expr: licraft_queue_longest_wait_seconds > 30 * 60

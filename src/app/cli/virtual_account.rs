@@ -2,6 +2,7 @@
 
 use super::Context;
 use super::error::CliError;
+use super::output::{Format, Row, cell, print_list};
 use super::place::Search;
 use super::terminal::Yes;
 use clap::Subcommand;
@@ -72,13 +73,19 @@ struct Of {
 
 const COLUMNS: &[&str] = &["id", "account", "name", "default", "productInstances", "licenses"];
 
+fn row(va: &proto::admin::VirtualAccount, format: Format) -> Row {
+    let row = Row::of(va, COLUMNS);
+    if format == Format::Table { row.without(&["licenses"]).with("licenseTypes", cell(va.licenses)) } else { row }
+}
+
 pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
     match args.verb {
         Verb::List { of, search: Search { search } } => {
             let asked =
                 ListVirtualAccountsRequest { account: of.account.unwrap_or_default(), search, ..Default::default() };
             let reply = context.call(asked, VirtualAccountsClient::list).await?;
-            context.list("virtual accounts", &reply.virtual_accounts, COLUMNS);
+            let rows = Vec::from_iter(reply.virtual_accounts.iter().map(|va| row(va, context.format)));
+            print_list(context.format, "virtual accounts", &rows);
         }
         Verb::Create { name, of } => {
             let done = format!("Virtual account {name} was created.");

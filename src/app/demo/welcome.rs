@@ -28,7 +28,7 @@ pub async fn print(scene: &Scene) -> Result<()> {
     outln!(r#"  {licraft} agent register --dir "$WORK/mine" --sn 1"#);
     outln!(r#"  {licraft} agent request --dir "$WORK/mine" --license ESSENTIAL=1"#);
     outln!("\nLook around:");
-    for command in ["status", "license list", "alert list", "seat list", "license demand", "central renewals"] {
+    for command in ["status", "license list", "alert list", "seat list", "report show denials", "central renewals"] {
         outln!("  {licraft} {command}");
     }
     if scene.central_password.is_none() {

@@ -272,8 +272,19 @@ impl Table {
 
     /// For records that are already searched and sorted. Only those of the page become rows.
     pub fn found<T>(asked: &Asked, columns: &[Column], records: Vec<T>, row: impl Fn(T) -> Row) -> Self {
-        let mut table = Self { total: records.len(), ..Self::new(asked, columns) };
-        records.into_iter().skip(asked.offset(table.total)).take(asked.rows).all(|record| table.push(row(record)));
+        Self::counted(asked, columns, records.len(), records, row)
+    }
+
+    /// As [`Self::found`], for `total` records that are too many to hold.
+    pub fn counted<T>(
+        asked: &Asked,
+        columns: &[Column],
+        total: usize,
+        records: impl IntoIterator<Item = T>,
+        row: impl Fn(T) -> Row,
+    ) -> Self {
+        let mut table = Self { total, ..Self::new(asked, columns) };
+        records.into_iter().skip(asked.offset(total)).take(asked.rows).all(|record| table.push(row(record)));
         table
     }
 

@@ -378,12 +378,7 @@ async fn a_denied_user_is_found_only_by_those_who_see_the_virtual_account() {
     let fields =
         "Eve,lab-7,192.0.2.7,PI,nightly,License SOLVER,Site / Default,2,Denied,1,,denied-by-rule,deny user eve";
     assert_eq!(scene.first_row("denials?").await[1..14].join(","), fields);
-    for (old, new) in [
-        ("/reports/refusals?q=eve", "/reports/denials?q=eve"),
-        ("/reports/unmet-demand?q=eve", "/reports/denials?q=eve"),
-    ] {
-        assert_eq!(scene.get(old).await.header(LOCATION), new);
-    }
+    assert_eq!(scene.get("/reports/unmet-demand?q=eve").await.header(LOCATION), "/reports/denials?show=unmet&q=eve");
 }
 
 #[tokio::test]

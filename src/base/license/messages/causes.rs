@@ -1,7 +1,7 @@
 //! Which alerts have one cause. The state keeps an alert for each kind and source, because programs and metrics count
 //! them. People get one alert for each cause, with the others beneath it.
 //!
-//! Suppose a subscription for five licenses expires. Each license then has a Licenses Expired alert, and an Insufficient
+//! Suppose a subscription for five license types expires. Each license then has a Licenses Expired alert, and an Insufficient
 //! Licenses alert if it is in use. All ten have one cause. A license that lacks more than has expired has a second
 //! problem, so its shortage stays an alert of its own.
 
@@ -262,7 +262,11 @@ impl<'a> AlertGroup<'a> {
         }
         let first = lapses.iter().min_by_key(|lapse| lapse.stop)?;
         let names = BTreeSet::from_iter(lapses.iter().map(|lapse| lapse.license));
-        let what = if names.len() == 1 { first.license.to_owned() } else { format!("{} licenses", names.len()) };
+        let quantity: u64 = lapses.iter().map(|lapse| lapse.quantity).sum();
+        let what = match names.len() {
+            1 => first.license.to_owned(),
+            types => format!("{quantity} licenses of {types} types"),
+        };
         let day = first.end.last_day();
         let stop = stopping(first.stop, first.grace);
         Some(match kind {

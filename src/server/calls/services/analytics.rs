@@ -83,8 +83,7 @@ impl Service {
 fn demands(view: View<'_>, mut request: ListSeatsRequest, take: Take<'_, Demand>) -> Result<u64, AdminError> {
     let state = view.state;
     let (place, only) = chosen(view, &mut request)?;
-    let vas: Vec<_> = view.virtual_accounts(Some(&place))?.into_iter().map(|(_, va)| va).collect();
-    let all = demand::Demands::of(state, vas.iter().copied());
+    let all = demand::Demands::of(state, view.virtual_accounts(Some(&place))?.into_iter().map(|(_, va)| va));
     let message = |one: demand::Demand<'_>| Demand {
         detail: one.detail(state),
         tag: one.tag.to_owned(),
@@ -97,25 +96,12 @@ fn demands(view: View<'_>, mut request: ListSeatsRequest, take: Take<'_, Demand>
         user: one.user.to_owned(),
         count: one.count,
         since: proto::time(one.since),
-        reason: one.reason.to_string(),
-        rule: one.denial.and_then(|denial| denial.rule.clone()).unwrap_or_default(),
-    };
-    // A product names its licenses only after it has registered.
-    let rejected = if only.is_none() { demand::rejections(state, vas) } else { Vec::new() };
-    let of_token = |(va, token, rejection): demand::Rejected<'_>| Demand {
-        account: account_name(state, Some(va.account)),
-        vendor: vendor_name(state, va.account),
-        virtual_account: va.name.clone(),
-        instance: rejection.requester.clone(),
-        since: proto::time(rejection.at),
-        reason: rejection.reason.to_string(),
-        rule: token.name(),
-        detail: token.rejection_text(rejection.reason),
-        ..Demand::default()
+        reason: one.reason.as_str().to_owned(),
+        rule: one.rule().unwrap_or_default(),
     };
     let is_wanted = |n: &usize| only.is_none() || only == all.get(*n).and_then(|one| Some(one.license?.id));
-    let row = |n: usize| all.get(n).map_or_else(|| of_token(rejected[n - all.count()]), message);
-    each((0..all.count() + rejected.len()).filter(is_wanted), row, &request, take)
+    let row = |n: usize| all.get(n).map(message).unwrap_or_default();
+    each((0..all.count()).filter(is_wanted), row, &request, take)
 }
 
 /// How many rows the response has at most.
@@ -147,7 +133,7 @@ fn report(
         name => Some(view.virtual_account_of(view.account(account)?, name)?.id.0),
     };
     let report = Report::named(name).ok_or_else(|| {
-        let names = Report::ALL.map(|report| report.name).join(", ");
+        let names = Vec::from_iter(Report::offered().map(|report| report.name)).join(", ");
         AdminError::new(Kind::NotFound, format!("there is no report `{name}`")).hint(format!("choose one of {names}"))
     })?;
     if let Some(day) = [from, until].into_iter().find(|day| !day.is_empty() && machine::parse_date(day).is_none()) {
@@ -165,6 +151,7 @@ fn report(
         ("by", &request.by),
         ("at", &request.at),
         ("after", &after),
+        ("show", if request.unmet { "unmet" } else { "" }),
     ];
     let uri = href("/", filters.into_iter().chain([("q", search.as_str())])).parse();
     let uri =
@@ -175,6 +162,7 @@ fn report(
     (report.check)(&scope, &asked).map_err(|bad| invalid(bad.message).hint(bad.hint))?;
     let table = (report.table)(&scope, &asked, lists);
     if let Some((filter, _)) = filters.iter().find(|(filter, value)| !value.is_empty() && !table.has_filter(filter)) {
+        let filter = if *filter == "show" { "unmet" } else { *filter };
         return Err(invalid(format!("the report `{name}` has no filter `{filter}`")).hint("leave it out"));
     }
     let mut gaps = (report.gaps)(&scope, &asked);

@@ -131,7 +131,7 @@ fn receiver(state: &State, receiver: &license::Receiver) -> Receiver {
         sender: from,
         recipients: to,
         user,
-        report,
+        report: reports::Report::scheduled(&report).map_or(report, |sent| sent.name.to_owned()),
         report_every,
     }
 }

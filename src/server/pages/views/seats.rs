@@ -48,7 +48,8 @@ async fn page_of(app: &App, viewer: Viewer, entered: Entered) -> Answer {
     let (state, asked, service) = (app.state(), viewer.asked(), &app.context.service);
     let (scope, VirtualAccountRef { account, virtual_account }) = (viewer.scope(&state), viewer.place(&state));
     let (search, sort) = (asked.search.clone(), asked.sort.clone());
-    let wanted = ListSeatsRequest { account, virtual_account, search, sort, ..Default::default() };
+    let license = asked.filter("license").to_owned();
+    let wanted = ListSeatsRequest { account, virtual_account, license, search, sort, ..Default::default() };
     let fetch = |offset, limit| {
         let wanted = viewer.look(ListSeatsRequest { offset, limit, ..wanted.clone() });
         async move { Seats::list(service, wanted).await.map(|reply| (reply.seats, reply.total)) }
@@ -57,6 +58,8 @@ async fn page_of(app: &App, viewer: Viewer, entered: Entered) -> Answer {
     let table = Table::streamed(&asked, HOLDERS, fetch, |seat| holder(&scope, &seat, may))
         .await?
         .search("License, product or user")
+        // A tag needs its account, so the only choice is the one that the page of a license has linked to.
+        .choice("license", "All licenses", std::iter::empty::<(&str, &str)>())
         .empty("No product holds a floating seat or a borrowed license.");
     let first = ListSeatsRequest { sort: "place".into(), limit: SHOWN, ..wanted.clone() };
     let waiting = Seats::queue(service, viewer.look(first)).await?;

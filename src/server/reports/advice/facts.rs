@@ -34,7 +34,7 @@ impl Advice<'_> {
             return sentence.into();
         }
         let account = self.license.account.to_string();
-        let filters = [("va", account.as_str()), ("q", &self.license.tag)];
+        let filters = [("va", account.as_str()), ("license", &self.license.tag)];
         sentence.into().below(link("Other pool sizes", href("/reports/pool-size", filters)))
     }
 

@@ -284,8 +284,7 @@ impl Device {
         let usage = instance.usage.iter().filter_map(|(id, quantity)| {
             Some(LicenseUsage { license: state.license(*id)?.name.clone(), quantity: *quantity })
         });
-        let is_denied = instance.usage.is_empty() && state.unmet_demands_of(instance).next().is_some();
-        let fine = !is_denied && state.authorization(instance.id).is_none_or(|a| a.in_compliance());
+        let fine = state.authorization(instance.id).is_none_or(|a| a.in_compliance());
         Self {
             host_name: instance.host_name.as_deref().map(str::to_owned),
             sudi: Sudi { udi_pid: instance.udi.pid.to_string(), udi_serial_number: instance.udi.sn.to_string() },
