@@ -253,7 +253,7 @@ impl Report {
         Self {
             name: "seat-use",
             title: "Seat-hours and waiting",
-            about: "How long each user, group, label or virtual account held floating seats, and waited for them, in the last 90 days or the period that you choose (UTC).",
+            about: "How long each user, group, label, product or virtual account held licenses, and waited for floating seats, in the last 90 days or the period that you choose (UTC).",
             table: |scope, asked, _| seats::table(scope, asked),
             gaps: seats::gaps,
             period: seats::period_text,

@@ -59,6 +59,7 @@ impl State {
         );
         let at_most = if is_bulk { BULK_PER_APPLY } else { MARKS_PER_APPLY };
         apply.regroup_instances(at_most);
+        apply.charge_older_instances(at_most);
         apply.expire_demands(at_most);
         apply.forget_revoked();
         apply.forget_history();

@@ -27,6 +27,7 @@ impl Apply<'_> {
         instance.seats = instance.seats.iter().copied().filter(|seat| instance.count(seat.license) > 0).collect();
 
         let before = self.state.counted(instance);
+        self.recharge(Some(&stored), None);
         let index = &mut self.state.index;
         index.holders.remove(&stored);
         index.holdings.remove(&stored);
@@ -34,6 +35,7 @@ impl Apply<'_> {
         index.holders.add(&stored);
         index.holdings.add(&stored);
         self.state.machines.put(InstanceMachine { instance: instance.id, machine }, self.changes);
+        self.recharge(None, Some(&stored));
         self.recount(instance, &before);
     }
 
