@@ -112,6 +112,8 @@ impl PolicyChange {
                     Some(day.parse::<Day>().map_err(wrong)?.into())
                 }
             },
+            counts_runs: old.counts_runs,
+            hold_days: old.hold_days,
         };
         new.check().map(|()| new).map_err(|refusal| refused(RefusalReason::Invalid, refusal.message))
     }

@@ -73,6 +73,8 @@ impl Rule {
             grace_days: _,
             versions: _,
             maintenance_until: _,
+            counts_runs: _,
+            hold_days: _,
         } = a.policy;
         Self::ALL.iter().copied().filter(|rule| !rule.same(a, b)).collect()
     }
