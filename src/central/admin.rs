@@ -18,9 +18,9 @@ pub use crate::store::{CentralEvent, CustomerDetails, Order};
 pub use orders::moment::Moment;
 pub use orders::{
     AddOrder, Attributes, BillingPeriod, Booking, BookingOptions, CancelOrder, CancelSubscription, ChangeOrder,
-    ChangeSubscription, Day, Effect, FindOrders, Grace, Holding, LineRow, LineStatus, NewLine, OrderAction, OrderEvent,
-    OrderReply, OrderRow, PaidUntil, PolicyChange, QuantityFrom, Quote, RenewOrder, RenewSubscription, RenewalRules,
-    SetLicense, SetPolicy, Subscription, SubscriptionAction, SubscriptionEvent, SubscriptionItem, SubscriptionRow,
-    SubscriptionState, SubscriptionStatus, attribute, requires_release_date, rules_in_words, set_release_date_required,
-    tag_and_quantity,
+    ChangeSubscription, Counting, Day, Effect, FindOrders, Grace, Holding, LineRow, LineStatus, NewLine, OrderAction,
+    OrderEvent, OrderReply, OrderRow, PaidUntil, PolicyChange, QuantityFrom, Quote, RenewOrder, RenewSubscription,
+    RenewalRules, SetLicense, SetPolicy, Subscription, SubscriptionAction, SubscriptionEvent, SubscriptionItem,
+    SubscriptionRow, SubscriptionState, SubscriptionStatus, attribute, requires_release_date, rules_in_words,
+    set_release_date_required, tag_and_quantity,
 };

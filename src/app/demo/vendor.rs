@@ -3,9 +3,9 @@
 use super::plan::Plan;
 use anyhow::Result;
 use central::Service;
-use central::admin::{Caller, PolicyChange, Reply, Request, Role, SetLicense};
+use central::admin::{Caller, Counting, PolicyChange, Reply, Request, Role, SetLicense};
 use documents::BillingKind;
-use license::{Copies, CountedBy, MIN_PASSWORD_BYTES, OverUse};
+use license::{Copies, MIN_PASSWORD_BYTES, OverUse};
 use machine::Clock;
 use pki::passwords::Passwords;
 
@@ -33,13 +33,12 @@ pub const LICENSES: [(&str, &str, u64); 13] = [
 
 pub fn policy(tag: &str) -> PolicyChange {
     let plain = PolicyChange::default();
+    // By the defaults for new licenses, the floating seats are counted by run, and the softphone has named users.
     match tag {
-        "CONSOLE" => {
-            PolicyChange { over_use: Some(OverUse::Refuse), lease_seconds: Some(30), borrow_days: Some(7), ..plain }
-        }
-        super::jobs::TAG => PolicyChange { over_use: Some(OverUse::Refuse), lease_seconds: Some(30), ..plain },
-        "SOFTPHONE" => PolicyChange { counted_by: Some(CountedBy::User), ..plain },
-        "SURVIVABILITY" => PolicyChange { counted_by: Some(CountedBy::Device), ..plain },
+        "CONSOLE" => PolicyChange { lease_seconds: Some(30), borrow_days: Some(7), ..plain },
+        super::jobs::TAG => PolicyChange { lease_seconds: Some(30), ..plain },
+        "SOFTPHONE" => PolicyChange { counted_by: Some(Counting::User), ..plain },
+        "SURVIVABILITY" => PolicyChange { counted_by: Some(Counting::Device), ..plain },
         "TRAFFIC" => PolicyChange { meter: Some("GB/month".into()), ..plain },
         "RECORDING" => PolicyChange {
             over_use: Some(OverUse::Tolerate(20)),

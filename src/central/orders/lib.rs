@@ -86,8 +86,8 @@ mod former;
 
 pub use book::{Book, Context, LineId, Owner};
 pub use catalog::{
-    Attributes, Catalog, Description, Grace, Licenses, PolicyChange, Rule, attribute, attribute_warnings, bare,
-    requires_release_date, rules_in_words, set_release_date_required,
+    Attributes, Catalog, Counting, Description, Grace, HOLD_DAYS, Licenses, PolicyChange, Rule, attribute,
+    attribute_warnings, bare, requires_release_date, rules_in_words, set_release_date_required,
 };
 pub use day::Day;
 pub use fingerprint::fingerprint;

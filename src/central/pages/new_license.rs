@@ -2,7 +2,8 @@
 
 use super::first_steps::{Step, Steps};
 use super::policy;
-use license::{MAX_BORROW_DAYS, Policy};
+use license::MAX_BORROW_DAYS;
+use orders::{Counting, HOLD_DAYS};
 use web::fields::{Field, Fields, field};
 use web::list::href;
 
@@ -60,11 +61,22 @@ impl Kind {
                     .value(USUAL_LEASE_SECONDS)
                     .required()
                     .hint("If a product crashes, its seat is free again after this time."),
+                policy::counted_by(&Counting::ALL).value(Counting::Run).hint(
+                    "By run, each running copy needs its own seats. Otherwise the processes of an instance, device or \
+                     user share a seat.",
+                ),
                 field("borrow", "Maximum offline use")
                     .number(0, MAX_BORROW_DAYS, "days")
                     .hint("How long a user can borrow a seat, for example on a laptop. Leave empty to forbid that."),
             ],
-            Self::Counted => vec![policy::counted_by(&Policy::default()), overage()],
+            Self::Counted => vec![
+                policy::counted_by(&[Counting::Instance, Counting::Device, Counting::User]).value(Counting::Instance),
+                policy::holding_time().hint(format!(
+                    "Only if counted by user: how long a license stays with its user before it can be freed. The \
+                     default is {HOLD_DAYS}."
+                )),
+                overage(),
+            ],
             Self::Metered => {
                 vec![field("meter", "Meter").required().hint("A unit per hour, day or month, such as GB/month.")]
             }

@@ -8,10 +8,10 @@ use axum::Extension;
 use axum::extract::State;
 use axum::http::Uri;
 use documents::LicenseTerms;
-use license::{Copies, CountedBy, MAX_BORROW_DAYS, MAX_GRACE_DAYS, MAX_REPORT_DAYS, Policy};
+use license::{Copies, MAX_BORROW_DAYS, MAX_GRACE_DAYS, MAX_HOLD_DAYS, MAX_REPORT_DAYS};
 use net::Problem;
 use orders::{
-    Description, Grace, PolicyChange, SetLicense, attribute, attribute_warnings, requires_release_date,
+    Counting, Description, Grace, PolicyChange, SetLicense, attribute, attribute_warnings, requires_release_date,
     set_release_date_required,
 };
 use std::sync::Arc;
@@ -23,15 +23,19 @@ use web::table::Verb;
 use web::view::see_other;
 
 /// The names of the [`fields`].
-pub const NAMES: &str = "name over-use grace lease covers versions maintenance borrow counted-by copies meter \
-                         first-report next-report attributes release-date export";
+pub const NAMES: &str = "name over-use grace lease covers versions maintenance borrow counted-by hold copies \
+                         meter first-report next-report attributes release-date export";
 
 fn shown(value: Option<impl ToString>) -> String {
     value.map(|value| value.to_string()).unwrap_or_default()
 }
 
-pub fn counted_by(policy: &Policy) -> Field {
-    field("counted-by", "Counted by").select(CountedBy::ALL.iter().map(|by| (by, by))).value(policy.counted_by)
+pub fn counted_by(choices: &[Counting]) -> Field {
+    field("counted-by", "Counted by").about("counting").select(choices.iter().map(|by| (by, by)))
+}
+
+pub fn holding_time() -> Field {
+    field("hold", "Holding time").about("holding time").number(0, MAX_HOLD_DAYS, "days")
 }
 
 pub fn fields(license: &LicenseTerms) -> Vec<Field> {
@@ -83,7 +87,14 @@ pub fn fields(license: &LicenseTerms) -> Vec<Field> {
             Some(days) => borrow.value(days).required(),
             None => borrow.hint("The default is 90 days, or 0 for floating seats."),
         },
-        counted_by(policy),
+        counted_by(&Counting::ALL).value(policy.counting()).hint(
+            "By run, each running copy needs its own seats, which requires a lease. Otherwise the processes of an \
+             instance, device or user share a license.",
+        ),
+        holding_time().value(policy.hold_days).required().hint(
+            "For named users, if counted by user: how long a license stays with its user before it can be freed. \
+             Enter 0 for none.",
+        ),
         field("copies", "When a product was copied")
             .select(Copies::ALL.iter().map(|rule| (rule, rule)))
             .value(policy.copies),
@@ -126,6 +137,7 @@ pub fn read(form: &Form) -> Result<Description, Problem> {
         maintenance_until: text(form, "maintenance").or(Some("none".into())),
         borrow_days: number(form, "borrow")?,
         counted_by: value(form, "counted-by")?,
+        hold_days: number(form, "hold")?,
         copies: value(form, "copies")?,
         first_report_days: report("first-report")?,
         report_days: report("next-report")?,

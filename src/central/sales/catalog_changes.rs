@@ -4,7 +4,7 @@ use super::{EntitlementRecord, StoredBook, catalog_key, load_book, load_catalog,
 use crate::refusal::{Result, refused, with_warnings};
 use crate::store::{Change, Snapshot};
 use documents::{LicenseTerms, RefusalReason};
-use license::{OverUse, Policy};
+use license::{CountedBy, OverUse, Policy};
 use orders::{Catalog, Description, PolicyChange, Rule, rules_in_words};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -115,7 +115,7 @@ fn change_catalog(snapshot: &Snapshot, asked: SetCatalog, change: &mut Change) -
     let SetCatalog { tag, name, export_controlled, covered_by, policy, .. } = asked;
     let mut catalog = load_catalog(snapshot)?;
     let old = catalog.get(&tag).cloned();
-    // What is sold keeps its overage.
+    // What is sold keeps its overage and its counting.
     let is_sold = old.is_some() && held_licenses(snapshot)?.iter().any(|record| record.license.tag == tag);
     let old_policy = old.as_ref().map(|old| old.policy.clone()).unwrap_or_default();
     let policy = if is_sold { policy } else { policy.for_new_license(&old_policy) };
@@ -150,6 +150,14 @@ fn change_catalog(snapshot: &Snapshot, asked: SetCatalog, change: &mut Change) -
     }
     if old.policy.lease_seconds == 0 && new.policy.lease_seconds > 0 && new.policy.over_use == OverUse::Allow {
         lines.push("Overage stays allowed, so the number of seats is no limit. To limit it, refuse overage.".into());
+    }
+    let keeps_counting = !changed.contains(&Rule::CountedBy) && new.policy.counted_by == CountedBy::Instance;
+    if old.policy.lease_seconds == 0 && new.policy.lease_seconds > 0 && keeps_counting && is_sold {
+        lines.push(
+            "It stays counted by instance, so the processes of a product share their seats. To give each its own, \
+             count it by run."
+                .into(),
+        );
     }
     if customers > 0 && new.policy.has_time_rules() && !old.policy.has_time_rules() {
         lines.push("A server of release 0.1 must be updated before it can synchronize these rules.".into());

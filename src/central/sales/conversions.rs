@@ -6,7 +6,7 @@ use crate::store::{CentralEvent, Change, Snapshot, key};
 use documents::{BillingKind, Digest, LicenseTerms, OldQuestion, RefusalReason, TermTerms};
 use license::{ConversionStatus, Millis, Verdict};
 use orders::moment;
-use orders::{Catalog, PolicyChange, check_perpetual, check_purchase};
+use orders::{Catalog, Counting, PolicyChange, check_perpetual, check_purchase};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -117,11 +117,17 @@ pub fn set_old_license(snapshot: &Snapshot, asked: SetOldLicense, change: &mut C
     }
     check_tag(snapshot, &tag, old.becomes.iter().map(|license| &license.tag))?;
     let before = old.becomes.extract_if(.., |license| license.tag == tag).next();
-    let warnings = policy.warnings();
-    let policy = match (&before, load_catalog(snapshot)?.get(&tag)) {
-        (Some(_), _) => policy,
-        (None, listed) => policy.for_new_license(&listed.map(|listed| listed.policy.clone()).unwrap_or_default()),
-    };
+    let mut warnings = policy.warnings();
+    let listed = load_catalog(snapshot)?.get(&tag).map(|listed| listed.policy.clone()).unwrap_or_default();
+    // The catalog fills each rule that has its initial value.
+    if policy.counted_by == Some(Counting::Instance) && listed.counting() != Counting::Instance.as_str() {
+        warnings.push(format!(
+            "{tag} will be counted by {}, as in the catalog. To count it by instance, make an exception with `licraft \
+             central entitle`.",
+            listed.counting()
+        ));
+    }
+    let policy = if before.is_some() { policy } else { policy.for_new_license(&listed) };
     let policy = policy.applied_to(before.map(|license| license.policy).unwrap_or_default())?;
     let terms = vec![TermTerms {
         quantity,

@@ -55,7 +55,8 @@ enum Verb {
 /// Add a license, or change it for all customers. Asks for confirmation if customers are affected.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:
-  licraft central catalog set LIC_SEAT --name \"Floating Seat\" --overage refuse --lease 300
+  licraft central catalog set LIC_SEAT --name \"Floating Seat\" --lease 300
+  licraft central catalog set LIC_USER --name \"Named User\" --counted-by user --hold 30
   licraft central catalog set LIC_SEAT --grace 30 --dry-run
 
 Options that you omit keep their values. `licraft central entitle` makes an exception for one customer.")]

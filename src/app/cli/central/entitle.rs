@@ -6,7 +6,7 @@ use super::ask;
 use super::booking::{first_day, last_day};
 use super::print::done;
 use super::release_date::{self, ReleaseDate};
-use central::admin::{Day, Grace, PolicyChange, Request, SetLicense, attribute};
+use central::admin::{Counting, Day, Grace, PolicyChange, Request, SetLicense, attribute};
 use clap::ValueEnum;
 use documents::BillingKind;
 use license::{Copies, OverUse};
@@ -96,7 +96,7 @@ impl LicenseArgs {
 #[derive(clap::Args, Debug)]
 pub(super) struct PolicyArgs {
     /// Overage policy, for requests beyond the purchased quantity: allow, refuse, or a percentage to tolerate, such as
-    /// 10%. A new license starts with allow, or with refuse if it has --lease.
+    /// 10%. A new license starts with allow, or with refuse if it has --lease or is counted by user.
     #[arg(long = "overage", value_name = "RULE", help_heading = "Policy")]
     over_use: Option<OverUse>,
     /// Grace period for a late payment: 0 to 365, or default (90, or 30 for a monthly subscription).
@@ -125,9 +125,14 @@ pub(super) struct PolicyArgs {
     /// Maximum borrowing period for offline use. Initial value: 90 without a lease, 0 with a lease.
     #[arg(long, value_name = "DAYS", help_heading = "Policy")]
     borrow: Option<u64>,
-    /// What needs its own license: each instance (initial value), device or user.
+    /// What needs its own license: each run (needs --lease), instance, device or user. A new license starts with
+    /// instance, or with run if it has --lease.
     #[arg(long, value_name = "WHAT", help_heading = "Policy")]
-    counted_by: Option<license::CountedBy>,
+    counted_by: Option<Counting>,
+    /// Named users, with --counted-by user: how long a license stays with its user before an administrator can free it
+    /// (0 to 365). A new license starts with 30, or with 0 if it has --lease.
+    #[arg(long, value_name = "DAYS", help_heading = "Policy")]
+    hold: Option<u64>,
     /// Unit and period (hour, day or month) of metered usage, such as GB/month; or none.
     #[arg(long, value_name = "UNIT/PERIOD", help_heading = "Policy")]
     meter: Option<String>,
@@ -149,6 +154,7 @@ impl From<PolicyArgs> for PolicyChange {
                 .then(|| args.attribute.into_iter().collect()),
             borrow_days: args.borrow,
             counted_by: args.counted_by,
+            hold_days: args.hold,
             meter: args.meter,
             first_report_days: args.first_report,
             report_days: args.report_every,

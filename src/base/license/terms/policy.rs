@@ -7,11 +7,12 @@ use super::{
 };
 use crate::basics::{AUTHORIZATION_LIFE, Denial, Millis, Refusal, inputs, invalid, names};
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
+use serde::ser::SerializeStruct;
+use serde::{Deserialize, Serialize, Serializer};
 use std::collections::BTreeMap;
 use std::fmt;
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Policy {
     pub over_use: OverUse,
@@ -30,10 +31,60 @@ pub struct Policy {
     /// The last release date of a version that may run, as `2030-12-31`.
     #[schemars(extend("format" = "date"))]
     pub maintenance_until: Option<String>,
-    /// See [`Self::is_counted_by_run`]. It is no value of [`CountedBy`], which release 0.7.0 could not read.
+    /// The license is counted by run, if it has a lease. `counted_by` is then `instance`, which is how a server of
+    /// release 0.7.0 counts it.
+    #[schemars(skip_serializing_if = "is_zero")]
     pub counts_runs: bool,
-    /// See [`Self::holding_time`]. 0: a license does not stay with its user.
+    /// For named users: the days for which a license stays with its user. 0: it does not stay.
+    #[schemars(skip_serializing_if = "is_zero")]
     pub hold_days: u64,
+}
+
+fn is_zero<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
+}
+
+/// JSON omits the fields that release 0.7.0 lacks while they are zero, so that its policies keep their bytes in replies,
+/// documents and proofs. A derived implementation would also omit them in a node's store, which has no field names.
+impl Serialize for Policy {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        const RELEASED_FIELDS: usize = 10;
+        let Self {
+            over_use,
+            lease_seconds,
+            copies,
+            attributes,
+            borrow_days,
+            counted_by,
+            meter,
+            grace_days,
+            versions,
+            maintenance_until,
+            counts_runs,
+            hold_days,
+        } = self;
+        let has_counts_runs = *counts_runs || !serializer.is_human_readable();
+        let has_hold_days = *hold_days > 0 || !serializer.is_human_readable();
+        let length = RELEASED_FIELDS + usize::from(has_counts_runs) + usize::from(has_hold_days);
+        let mut fields = serializer.serialize_struct("Policy", length)?;
+        fields.serialize_field("over_use", over_use)?;
+        fields.serialize_field("lease_seconds", lease_seconds)?;
+        fields.serialize_field("copies", copies)?;
+        fields.serialize_field("attributes", attributes)?;
+        fields.serialize_field("borrow_days", borrow_days)?;
+        fields.serialize_field("counted_by", counted_by)?;
+        fields.serialize_field("meter", meter)?;
+        fields.serialize_field("grace_days", grace_days)?;
+        fields.serialize_field("versions", versions)?;
+        fields.serialize_field("maintenance_until", maintenance_until)?;
+        if has_counts_runs {
+            fields.serialize_field("counts_runs", counts_runs)?;
+        }
+        if has_hold_days {
+            fields.serialize_field("hold_days", hold_days)?;
+        }
+        fields.end()
+    }
 }
 
 /// Product instances with the same device or user share a license: only the highest of their counts is in use.
@@ -156,6 +207,8 @@ impl Policy {
         let shorter = |day: &String| old.maintenance_until.as_ref().is_none_or(|before| day < before);
         self.over_use.is_stricter_than(old.over_use)
             || self.grace() < old.grace()
+            || self.is_counted_by_run() && !old.is_counted_by_run()
+            || self.holding_time() > old.holding_time()
             || range.from > before.from
             || !range.below.is_empty() && (before.below.is_empty() || range.below < before.below)
             || self.maintenance_until.as_ref().is_some_and(shorter)

@@ -1,6 +1,6 @@
 //! Changes to the policy of a license.
 
-use super::{Rule, attribute_warnings};
+use super::{Counting, Rule, attribute_warnings};
 use crate::day::Day;
 use crate::refusal::{Result, invalid, refused};
 use documents::RefusalReason;
@@ -8,6 +8,9 @@ use license::{Copies, CountedBy, Meter, OverUse, Policy, REPORT_DAYS};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
+
+/// The holding time of a new license for named users. People cannot take turns, and a successor waits at most a month.
+pub const HOLD_DAYS: u64 = 30;
 
 /// New rules for a license. `None`: no change.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
@@ -18,7 +21,7 @@ pub struct PolicyChange {
     pub copies: Option<Copies>,
     pub attributes: Option<BTreeMap<String, String>>,
     pub borrow_days: Option<u64>,
-    pub counted_by: Option<CountedBy>,
+    pub counted_by: Option<Counting>,
     /// `UNIT/PERIOD`, or `none`.
     pub meter: Option<String>,
     pub first_report_days: Option<u64>,
@@ -28,6 +31,9 @@ pub struct PolicyChange {
     pub versions: Option<String>,
     /// `YYYY-MM-DD`, or `none`.
     pub maintenance_until: Option<String>,
+    /// For a license that is counted by `user`: the days for which it stays with its user. 0: it does not stay.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hold_days: Option<u64>,
 }
 
 /// A number of days, or `default`. The word is not `none`, which people would read as 0 days.
@@ -56,12 +62,25 @@ impl PolicyChange {
         self.attributes.iter().flat_map(attribute_warnings).collect()
     }
 
-    /// This change for a license that is not sold yet, and has the policy `old`. If it makes the license a floating seat,
-    /// overage is refused unless the vendor says otherwise, because one job array could take any number of seats.
+    /// This change for a license that is not sold yet, and has the policy `old`. Unless the vendor says otherwise, a
+    /// floating seat is counted by run, a license for each user stays with that user, and both refuse overage. Otherwise
+    /// one job array could take any number of seats, and any number of people could take turns.
     #[must_use]
     pub fn for_new_license(mut self, old: &Policy) -> Self {
-        let becomes_floating = old.lease_seconds == 0 && self.lease_seconds.is_some_and(|lease| lease > 0);
-        if becomes_floating && old.over_use == OverUse::Allow {
+        let is_floating = self.lease_seconds.unwrap_or(old.lease_seconds) > 0;
+        let becomes_floating = is_floating && old.lease_seconds == 0;
+        if becomes_floating && old.counted_by == CountedBy::Instance {
+            self.counted_by.get_or_insert(Counting::Run);
+        }
+        let is_by_user = self.counted_by == Some(Counting::User);
+        let was_by_user = old.counted_by == CountedBy::User;
+        // With a lease, it limits concurrent users.
+        let gets_holding_time = is_by_user && !was_by_user && !is_floating;
+        if is_by_user {
+            self.hold_days.get_or_insert(if gets_holding_time { HOLD_DAYS } else { old.hold_days });
+        }
+        let becomes_named = old.hold_days == 0 && self.hold_days.is_some_and(|days| days > 0);
+        if (becomes_floating || gets_holding_time || becomes_named) && old.over_use == OverUse::Allow {
             self.over_use.get_or_insert(OverUse::Refuse);
         }
         self
@@ -75,7 +94,7 @@ impl PolicyChange {
             (Rule::Copies, self.copies.is_some()),
             (Rule::Attributes, self.attributes.is_some()),
             (Rule::Borrow, self.borrow_days.is_some()),
-            (Rule::CountedBy, self.counted_by.is_some()),
+            (Rule::CountedBy, self.counted_by.is_some() || self.hold_days.is_some()),
             (Rule::Meter, self.meter.is_some() || self.first_report_days.or(self.report_days).is_some()),
             (Rule::Grace, self.grace_days.is_some()),
             (Rule::Versions, self.versions.is_some()),
@@ -85,6 +104,9 @@ impl PolicyChange {
     }
 
     pub fn applied_to(self, old: Policy) -> Result<Policy> {
+        let counted_by = self.counted_by.map_or(old.counted_by, Counting::counted_by);
+        let counts_runs = self.counts_runs(&old)?;
+        let hold_days = self.hold_days(counted_by, &old)?;
         let meter = self.meter(old.meter).map_err(|why| refused(RefusalReason::Invalid, why))?;
         let new = Policy {
             over_use: self.over_use.unwrap_or(old.over_use),
@@ -92,7 +114,7 @@ impl PolicyChange {
             copies: self.copies.unwrap_or(old.copies),
             attributes: self.attributes.unwrap_or(old.attributes),
             borrow_days: self.borrow_days.or(old.borrow_days),
-            counted_by: self.counted_by.unwrap_or(old.counted_by),
+            counted_by,
             meter,
             grace_days: match self.grace_days {
                 None => old.grace_days,
@@ -112,10 +134,33 @@ impl PolicyChange {
                     Some(day.parse::<Day>().map_err(wrong)?.into())
                 }
             },
-            counts_runs: old.counts_runs,
-            hold_days: old.hold_days,
+            counts_runs,
+            hold_days,
         };
         new.check().map(|()| new).map_err(|refusal| refused(RefusalReason::Invalid, refusal.message))
+    }
+
+    fn counts_runs(&self, old: &Policy) -> Result<bool> {
+        match self.counted_by {
+            Some(Counting::Run) if self.lease_seconds.unwrap_or(old.lease_seconds) == 0 => Err(invalid(
+                "counting",
+                "only a floating seat can be counted by run; give the license a lease, or count it by instance",
+            )),
+            Some(counting) => Ok(counting == Counting::Run),
+            // Counting by run ends with the lease, so that a later lease does not bring it back unasked.
+            None => Ok(old.counts_runs && self.lease_seconds != Some(0)),
+        }
+    }
+
+    fn hold_days(&self, counted_by: CountedBy, old: &Policy) -> Result<u64> {
+        match self.hold_days {
+            days if counted_by == CountedBy::User => Ok(days.unwrap_or(old.hold_days)),
+            None | Some(0) => Ok(0),
+            Some(_) => Err(invalid(
+                "holding time",
+                "only a license that is counted by user has a holding time; count it by user, or remove the holding time",
+            )),
+        }
     }
 
     fn meter(&self, old: Option<Meter>) -> std::result::Result<Option<Meter>, &'static str> {

@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub type Licenses = BTreeMap<String, LicenseTerms>;
 
 macro_rules! rules {
-    ($($rule:ident $words:literal $($field:ident).+,)+) => {
+    ($($rule:ident $words:literal $($($field:ident).+)&+,)+) => {
         /// A part of a license for which a customer can have an exception.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
         #[serde(rename_all = "snake_case")]
@@ -30,13 +30,13 @@ macro_rules! rules {
 
             pub fn same(self, a: &LicenseTerms, b: &LicenseTerms) -> bool {
                 match self {
-                    $(Self::$rule => a.$($field).+ == b.$($field).+),+
+                    $(Self::$rule => $(a.$($field).+ == b.$($field).+)&&+),+
                 }
             }
 
             pub fn copy(self, from: &LicenseTerms, to: &mut LicenseTerms) {
                 match self {
-                    $(Self::$rule => to.$($field).+.clone_from(&from.$($field).+)),+
+                    $(Self::$rule => { $(to.$($field).+.clone_from(&from.$($field).+);)+ })+
                 }
             }
         }
@@ -52,7 +52,8 @@ rules! {
     Copies "copies" policy.copies,
     Attributes "attributes" policy.attributes,
     Borrow "borrow" policy.borrow_days,
-    CountedBy "counted by" policy.counted_by,
+    // These depend on each other, so an exception or an order has all of them.
+    CountedBy "counted by" policy.counted_by & policy.counts_runs & policy.hold_days,
     Meter "meter" policy.meter,
     Grace "grace" policy.grace_days,
     Versions "versions" policy.versions,

@@ -93,16 +93,32 @@ impl Book {
         moments.into_iter().collect()
     }
 
-    /// Gives a sale that makes a license floating the limit of [`PolicyChange::for_new_license`], unless the customer
-    /// already has that license with overage.
-    pub(crate) fn with_seat_limit(&self, catalog: &Catalog, tag: &str, sold: PolicyChange, at: Millis) -> PolicyChange {
-        match self.held.get(tag) {
-            _ if sold.lease_seconds.is_none() => sold,
-            None => sold.for_new_license(&catalog.get(tag).map(|listed| listed.policy.clone()).unwrap_or_default()),
-            // The limit of an earlier line would end with that line.
-            Some(own) if self.policy(tag, at).over_use == OverUse::Refuse => sold.for_new_license(&own.policy),
-            Some(_) => sold,
+    /// Gives a sale the defaults of [`PolicyChange::for_new_license`]. A license that the customer already has keeps its
+    /// overage and its counting.
+    pub(crate) fn with_defaults(
+        &self,
+        catalog: &Catalog,
+        tag: &str,
+        mut sold: PolicyChange,
+        at: Millis,
+    ) -> PolicyChange {
+        let Some(own) = self.held.get(tag) else {
+            return sold.for_new_license(&catalog.get(tag).map(|listed| listed.policy.clone()).unwrap_or_default());
+        };
+        let defaults = sold.clone().for_new_license(&own.policy);
+        // Most sales need no default, and computing the policy reads all lines.
+        if defaults.named() == sold.named() {
+            return sold;
         }
+        // A default that an earlier line has would end with that line.
+        let present = self.policy(tag, at);
+        if present.over_use == OverUse::Refuse {
+            sold.over_use = defaults.over_use;
+        }
+        if present.is_counted_by_run() {
+            sold.counted_by = defaults.counted_by;
+        }
+        sold
     }
 
     /// The rules of a line. They must not restrict what other subscriptions than that with the order `first` have sold

@@ -31,11 +31,12 @@ impl LineRules {
     }
 
     pub fn in_words(&self) -> Vec<String> {
-        let words =
-            self.named.iter().flat_map(|rule| match with_rule(Policy::default(), *rule, &self.policy).in_words() {
-                words if words.is_empty() => vec![format!("{}: default", rule.in_words())],
-                words => words,
-            });
-        words.collect()
+        let words = |&rule: &Rule| match with_rule(Policy::default(), rule, &self.policy).in_words() {
+            // Without the lease, this rule would read like the default.
+            _ if rule == Rule::CountedBy && self.policy.is_counted_by_run() => vec!["counted by: run".to_owned()],
+            words if words.is_empty() => vec![format!("{}: default", rule.in_words())],
+            words => words,
+        };
+        self.named.iter().flat_map(words).collect()
     }
 }

@@ -51,7 +51,7 @@ impl Book {
         if new.trial && new.perpetual {
             return Err(invalid("last day", "a trial cannot be perpetual; give its last day"));
         }
-        new.policy = self.with_seat_limit(catalog, tag, new.policy, start);
+        new.policy = self.with_defaults(catalog, tag, new.policy, start);
         // The order that introduces a tag defines the license, so its rules also hold for later orders.
         let policy = if catalog.get(tag).is_none() { std::mem::take(&mut new.policy) } else { PolicyChange::default() };
         let NewLine { name, export_controlled, covered_by, .. } = new;

@@ -53,7 +53,7 @@ impl Book {
     pub fn entitle(&mut self, request: SetLicense, catalog: &mut Catalog, context: &mut Context) -> Result<()> {
         let (start, end) = request.term(context.now)?;
         let SetLicense { tag, name, quantity, billing, export_controlled, covered_by, policy, perpetual, .. } = request;
-        let policy = self.with_seat_limit(catalog, &tag, policy, context.now);
+        let policy = self.with_defaults(catalog, &tag, policy, context.now);
         // As in release 0.1, a new tag is export-controlled only for this customer. So the catalog gets the name first.
         let named = Description { name, export_controlled: None, covered_by: None, policy: PolicyChange::default() };
         self.describe(catalog, &tag, named)?;

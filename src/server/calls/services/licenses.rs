@@ -323,7 +323,7 @@ pub fn policy(policy: &license::Policy) -> Policy {
         lease_seconds: policy.lease_seconds,
         copies: policy.copies.to_string(),
         borrow_days: policy.longest_borrow(),
-        counted_by: policy.counted_by.to_string(),
+        counted_by: policy.counting().to_owned(),
         meter: policy.meter.as_ref().map(ToString::to_string).unwrap_or_default(),
         first_report_days: policy.meter.as_ref().map_or(0, |meter| meter.first_report_days),
         report_days: policy.meter.as_ref().map_or(0, |meter| meter.report_days),
