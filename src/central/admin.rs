@@ -9,7 +9,9 @@ pub use crate::customers::{
 pub use crate::events::{AddWebhook, AuditRow, NewWebhook, WebhookRow};
 pub use crate::hosting::{ClusterAccess, EndedTenant, Hosted, Hosting, StopHosting, Undelivered};
 pub use crate::issuing::IssuingRow;
-pub use crate::sales::{CatalogRow, Converted, Exception, OldLicense, Reach, SetCatalog, SetOldLicense};
+pub use crate::sales::{
+    CatalogRow, Converted, Exception, OldLicense, Reach, SetCatalog, SetOldLicense, SharingCause, StillShared,
+};
 pub use crate::servers::{
     INVITATION_DAYS, Invited, MeterSum, NewInvitation, OfflineTerms, RegistrationRow, ServerRow, Site, Unmet,
 };

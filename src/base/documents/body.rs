@@ -261,6 +261,14 @@ pub struct SyncRequest {
     pub shortfalls: BTreeMap<String, license::Shortfall>,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub advice: BTreeMap<String, license::VendorAdvice>,
+    /// The server counts runs and keeps named users. Release 0.7.0 does neither, and nor does a later release before
+    /// its upgrade is finished.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub counts_runs: bool,
+    /// By tag, the products that have recently shared seats which are counted by run. Each is a product ID with its
+    /// version.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub sharing_products: BTreeMap<String, Vec<String>>,
 }
 
 /// The usage records of one product.

@@ -415,6 +415,8 @@ mod tests {
             keys: None,
             shortfalls: Default::default(),
             advice: Default::default(),
+            counts_runs: false,
+            sharing_products: Default::default(),
         }
     }
 

@@ -4,7 +4,7 @@ use super::new_license::Kind;
 use super::values::{confirmed, text};
 use super::{Answer, App, Viewer, customer, entered, new_license, not_found, policy, subscription_state};
 use crate::api::{Reply, Request};
-use crate::sales::{Exception, SetCatalog, catalog_key, load_catalog};
+use crate::sales::{Exception, SetCatalog, StillShared, catalog_key, load_catalog};
 use crate::store::Page;
 use crate::worklists::Worklists;
 use axum::Extension;
@@ -24,6 +24,8 @@ use web::view::see_other;
 use web::{cells, facts};
 
 const HREF: &str = "/catalog";
+/// The page of a license names this many customers that still share it.
+const SHOWN: usize = 10;
 
 /// The tag is in the path, which the links of a table keep. After `~`, also `..` is a name.
 pub fn page_of(tag: &str) -> String {
@@ -77,6 +79,15 @@ fn exception(Exception { smart_account: smart, virtual_account: va, tag, rules }
     Row::new(cells![customer::place(smart, va), web::words::rules(&rules.join(", "))], verbs)
 }
 
+/// A warning for each of the first customers that still share the license, and one with the number of all.
+fn sharing_warnings(lists: &Worklists, tag: &str) -> Vec<String> {
+    let Some(license) = lists.licenses.get(tag) else { return Vec::new() };
+    let total = license.still_shared.total();
+    let more =
+        (total > SHOWN).then(|| format!("In all, {total} accounts still share {tag}. The Servers page marks them."));
+    license.still_shared.rows().take(SHOWN).map(StillShared::to_string).chain(more).collect()
+}
+
 pub async fn one(
     State(app): State<Arc<App>>,
     Extension(viewer): Extension<Viewer>,
@@ -97,7 +108,9 @@ pub async fn one(
     let remove = (buyers == 0).then(|| Verb::link("Remove", href("/catalog/remove", [("tag", &*tag)])));
     let mut shell = viewer.shell(HREF, &row.name).verbs(verbs(&row)).verbs(remove);
     shell.crumb = link("Catalog", HREF);
-    for warning in attribute_warnings(&row.policy.attributes) {
+    let listed = tag.clone();
+    let sharing = app.worklists(&viewer, move |lists| sharing_warnings(lists, &listed)).await?;
+    for warning in attribute_warnings(&row.policy.attributes).into_iter().chain(sharing) {
         shell = shell.part(Some(prose(&warning).class("warning line")));
     }
     Ok(shell

@@ -15,7 +15,7 @@ use axum::http::Uri;
 use axum::response::Response;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use web::cell::{Cell, coverage, link};
+use web::cell::{Cell, coverage, link, prose};
 use web::cells;
 use web::form::query;
 use web::list::{Asked, href, segment};
@@ -129,7 +129,8 @@ fn sites(of: &Customer, viewer: &Viewer, hosting: Option<&String>) -> List {
         let name = name.below(server.account.as_ref());
         let connection = is_hosted.then(|| verb("Connection string", hosting::CUSTOMER));
         let stop = is_hosted.then(|| verb("Stop hosting", hosting::STOP));
-        let cells = cells![va, servers::status(server, viewer.now), Time(server.heard()), server.instances, name];
+        let status = Cell::from(servers::status(server, viewer.now)).below(servers::sharing_note(server));
+        let cells = cells![va, status, Time(server.heard()), server.instances, name];
         Row::new(cells, connection.into_iter().chain(verbs).chain(stop).chain(servers::verbs(server)))
     });
     let columns = vec![
@@ -207,6 +208,9 @@ pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<View
     if viewer.may_sell() {
         shell = hosting::warn_of(&app, &viewer, shell, &found.name).await?;
         shell = shell.part(next_step(&found));
+    }
+    for shared in found.servers.iter().flat_map(|server| &server.still_shared).take(SHOWN) {
+        shell = shell.part(Some(prose(&shared.to_string()).class("warning line")));
     }
     shell.crumb = link("Customers", "/customers");
     let details = found.details.clone();

@@ -15,7 +15,7 @@ use orders::{
     set_release_date_required,
 };
 use std::sync::Arc;
-use web::cell::link;
+use web::cell::{link, prose};
 use web::fields::{Entered, Field, Fields, field, merge};
 use web::form::{Form, query};
 use web::list::href;
@@ -174,6 +174,9 @@ async fn page(app: &App, viewer: &Viewer, uri: &Uri, entered: Entered) -> Answer
         }))
         .says("Changes here are exceptions for this customer, and are kept when the catalog changes.");
     let mut shell = viewer.shell("/customers", &format!("Policy of {tag}")).entered(entered);
+    let mut all_shared = found.servers.iter().flat_map(|server| &server.still_shared);
+    let shared = all_shared.find(|shared| shared.virtual_account == va && shared.tag == tag);
+    shell = shell.part(shared.map(|shared| prose(&shared.to_string()).class("warning line")));
     shell.crumb = customer::place(&smart, &va);
     let follow = own.map(|_| Verb::link("Remove exceptions", about("/policy/follow", [&smart, &va, &tag])));
     let shell = shell.verbs(follow).lead(link("See the rules for all customers", catalog::page_of(&tag)));

@@ -54,6 +54,12 @@ pub fn status(row: &ServerRow, now: Millis) -> Badge {
     }
 }
 
+/// The customer's page has the causes.
+pub fn sharing_note(row: &ServerRow) -> Option<String> {
+    let tags: Vec<_> = row.still_shared.iter().map(|shared| shared.tag.as_str()).collect();
+    (!tags.is_empty()).then(|| format!("Still shares {}", tags.join(", ")))
+}
+
 pub fn verbs(row: &ServerRow) -> Vec<Verb> {
     let account = row.account.as_deref().unwrap_or_default();
     let mut actions = Vec::new();
@@ -72,10 +78,11 @@ pub fn verbs(row: &ServerRow) -> Vec<Verb> {
 pub fn row(row: ServerRow, viewer: &Viewer) -> Row {
     let status = status(&row, viewer.now);
     let verbs = verbs(&row);
+    let note = if row.awaits_resume { web::cell::prose(RESUME) } else { sharing_note(&row).into() };
     let place = row.smart_account.zip(row.virtual_account).map(|(smart, va)| customer(format!("{smart}/{va}"), &smart));
     let cells = cells![
         place.unwrap_or_else(|| "No customer".into()),
-        Cell::from(status).below(row.awaits_resume.then(|| web::cell::prose(RESUME))),
+        Cell::from(status).below(note),
         row.instances,
         MaybeTime(row.synchronized),
         Time(row.last_contact),

@@ -4,7 +4,7 @@ use super::buyer::subscriber;
 use super::references::{record_reference, reference_warning, repeat, reserve_reference};
 use super::{
     Reference, StoredBook, announce_sales, book_of, book_with, find_order, find_subscription, load_catalog,
-    save_catalog,
+    save_catalog, sharing_warnings,
 };
 use crate::refusal::{Refusal, Result, refused};
 use crate::store::{Change, FormerName, SmartAccount, Snapshot, VirtualAccount};
@@ -39,6 +39,7 @@ pub fn apply_order(snapshot: &Snapshot, mut booking: Booking, change: &mut Chang
     }
     save_catalog(&catalog, change);
     warnings.extend(own_warnings);
+    warnings.extend(sharing_warnings(snapshot, &before, &book)?);
     if let Some(new) = new_reference {
         // Only a person mistypes often enough to compare with the references of all customers.
         warnings.extend(match booking.options.shown {

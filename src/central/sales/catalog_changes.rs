@@ -1,8 +1,11 @@
 //! Lists and changes the catalog.
 
-use super::{EntitlementRecord, StoredBook, catalog_key, load_book, load_catalog, save_catalog};
+use super::{
+    EntitlementRecord, StillShared, StoredBook, catalog_key, load_book, load_catalog, save_catalog, sharing_warnings,
+    still_shared_of,
+};
 use crate::refusal::{Result, refused, with_warnings};
-use crate::store::{Change, Snapshot};
+use crate::store::{AccountRecord, Change, Snapshot};
 use documents::{LicenseTerms, RefusalReason};
 use license::{CountedBy, OverUse, Policy};
 use orders::{Catalog, Description, PolicyChange, Rule, rules_in_words};
@@ -10,6 +13,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use web::view::counted;
+
+/// A change names this many customers that still share the license. The catalog lists them all.
+const NAMED_CUSTOMERS: usize = 10;
 
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "CatalogLicense")]
@@ -22,6 +28,9 @@ pub struct CatalogRow {
     /// The smart accounts that have it, also if their terms have ended.
     pub customers: u64,
     pub exceptions: Vec<Exception>,
+    /// The customers that do not count it as it was sold.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub still_shared: Vec<StillShared>,
 }
 
 impl CatalogRow {
@@ -96,11 +105,18 @@ pub fn list_catalog(snapshot: &Snapshot) -> Result<Vec<CatalogRow>> {
     for record in held_licenses(snapshot)? {
         holders.entry(record.license.tag.clone()).or_default().push(record);
     }
+    let mut shared_by_tag = BTreeMap::<String, Vec<StillShared>>::new();
+    for account in snapshot.scan::<AccountRecord>(&["account"])? {
+        for shared in still_shared_of(snapshot, &account)? {
+            shared_by_tag.entry(shared.tag.clone()).or_default().push(shared);
+        }
+    }
     let row = |LicenseTerms { tag, name, export_controlled, covered_by, policy, .. }| {
         let records = holders.remove(&tag).unwrap_or_default();
         let customers = records.chunk_by(|a, b| a.smart_account == b.smart_account).count() as u64;
         let exceptions = records.into_iter().filter_map(Exception::of).collect();
-        CatalogRow { tag, name, export_controlled, covered_by, policy, customers, exceptions }
+        let still_shared = shared_by_tag.remove(&tag).unwrap_or_default();
+        CatalogRow { tag, name, export_controlled, covered_by, policy, customers, exceptions, still_shared }
     };
     Ok(load_catalog(snapshot)?.licenses().cloned().map(row).collect())
 }
@@ -130,7 +146,7 @@ fn change_catalog(snapshot: &Snapshot, asked: SetCatalog, change: &mut Change) -
         change.audit("catalog-add", &format!("{tag}: {}", in_words(&new)));
         return nobody(format!("New in the catalog: {tag} ({}).", in_words(&new)));
     };
-    let (customers, excepted) = pass_on(snapshot, &catalog, &tag, &changed, change)?;
+    let PassedOn { customers, excepted, mut warnings } = pass_on(snapshot, &catalog, &tag, &changed, change)?;
     let rules: Vec<_> = changed.iter().map(|rule| rule.in_words()).collect();
     let mut lines = vec![
         format!("{tag} changes in: {}.", rules.join(", ")),
@@ -162,23 +178,37 @@ fn change_catalog(snapshot: &Snapshot, asked: SetCatalog, change: &mut Change) -
     if customers > 0 && new.policy.has_time_rules() && !old.policy.has_time_rules() {
         lines.push("A server of release 0.1 must be updated before it can synchronize these rules.".into());
     }
-    Ok(Reach { customers, excepted, done: lines.join("\n") })
+    if warnings.len() > NAMED_CUSTOMERS {
+        let total = warnings.len();
+        warnings.truncate(NAMED_CUSTOMERS);
+        warnings
+            .push(format!("In all, {total} accounts still share {tag}. `licraft central catalog list` names them."));
+    }
+    Ok(Reach { customers, excepted, done: with_warnings(lines.join("\n"), &warnings) })
 }
 
-/// Lets the customers follow the `changed` rules of `tag`. Returns the numbers of a [`Reach`].
+/// The numbers of a [`Reach`], and a warning for each account at which a new counting does not take effect.
+struct PassedOn {
+    customers: u64,
+    excepted: u64,
+    warnings: Vec<String>,
+}
+
+/// Lets the customers follow the `changed` rules of `tag`.
 fn pass_on(
     snapshot: &Snapshot,
     catalog: &Catalog,
     tag: &str,
     changed: &BTreeSet<Rule>,
     change: &mut Change,
-) -> Result<(u64, u64)> {
+) -> Result<PassedOn> {
     // Substitution also goes through a license that the customer does not have.
     let tags = catalog.licenses().map(|license| license.tag.as_str());
     let touched: BTreeSet<_> = tags.filter(|lower| catalog.with_covers(lower).contains(&tag)).collect();
     let records = held_licenses(snapshot)?.into_iter().filter(|record| touched.contains(record.license.tag.as_str()));
     let places: BTreeSet<_> = records.map(|record| (record.smart_account, record.virtual_account)).collect();
     let (mut reached, mut excepted) = (BTreeSet::new(), BTreeSet::new());
+    let mut warnings = Vec::new();
     for (smart, va) in &places {
         let before = load_book(snapshot, smart, va)?;
         let mut book = before.clone();
@@ -186,12 +216,13 @@ fn pass_on(
         if book.held != before.held {
             book.save(&before, change)?;
             reached.insert(smart);
+            warnings.extend(sharing_warnings(snapshot, &before, &book)?);
         }
         if book.exceptions.get(tag).is_some_and(|own| !own.is_disjoint(changed)) {
             excepted.insert(smart);
         }
     }
-    Ok((reached.len() as u64, excepted.len() as u64))
+    Ok(PassedOn { customers: reached.len() as u64, excepted: excepted.len() as u64, warnings })
 }
 
 pub fn remove_from_catalog(snapshot: &Snapshot, tag: &str, change: &mut Change) -> Result<String> {
@@ -222,5 +253,6 @@ pub fn follow_catalog(snapshot: &Snapshot, before: &StoredBook, tag: &str, chang
     };
     book.save(before, change)?;
     change.audit("catalog-follow", &format!("{customer}: {tag}"));
-    Ok(format!("{tag} of {customer} follows the catalog: {}.", in_words(license)))
+    let done = format!("{tag} of {customer} follows the catalog: {}.", in_words(license));
+    Ok(with_warnings(done, &sharing_warnings(snapshot, before, &book)?))
 }

@@ -1,6 +1,6 @@
 //! Sets the total or the policy of one of a customer's licenses.
 
-use super::{announce_sales, load_book, load_catalog, save_catalog};
+use super::{announce_sales, load_book, load_catalog, save_catalog, sharing_warnings};
 use crate::refusal::{Result, refused, with_warnings};
 use crate::store::{Change, Snapshot};
 use documents::RefusalReason;
@@ -23,6 +23,7 @@ pub fn entitle(snapshot: &Snapshot, request: SetLicense, change: &mut Change) ->
     let confirmation = book.confirmation(&book.news(&before).join("\n"), &holdings);
     announce_sales(&before, &book, None, change);
     warnings = book.quote(&before, &[], warnings, change.now).warnings;
+    warnings.extend(sharing_warnings(snapshot, &before, &book)?);
     let lines = [vec![confirmation], book.new_exceptions(&before), book.reduced_conversions(&before)].concat();
     Ok(with_warnings(lines.join("\n"), &warnings))
 }
@@ -35,9 +36,10 @@ pub fn set_policy(snapshot: &Snapshot, asked: SetPolicy, change: &mut Change) ->
         return Err(refused(RefusalReason::NotFound, message));
     }
     let mut book = before.clone();
-    let warnings = policy.warnings();
+    let mut warnings = policy.warnings();
     book.set_policy(&load_catalog(snapshot)?, &tag, policy, &change.context())?;
     book.save(&before, change)?;
+    warnings.extend(sharing_warnings(snapshot, &before, &book)?);
     let done = format!("The policy of {tag} is saved. {smart}/{va} receives it with the next synchronization.");
     Ok(with_warnings(done, &warnings))
 }

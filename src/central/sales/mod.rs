@@ -13,6 +13,7 @@ mod expiry;
 mod find;
 mod migrate;
 mod references;
+mod still_shared;
 mod subscriptions;
 
 pub use announce::announce_sales;
@@ -32,4 +33,7 @@ pub use find::{
 };
 pub use migrate::{found_catalog, identify_changes, state_what_orders_implied, turn_terms_into_orders};
 pub use references::{Reference, find_reference, reserve_reference, similar_reference};
+pub use still_shared::{
+    SharingCause, StillShared, sharing_warnings, still_shared_by, still_shared_in, still_shared_of,
+};
 pub use subscriptions::{list_subscriptions, subscriptions_of};

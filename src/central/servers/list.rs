@@ -2,6 +2,7 @@
 
 use crate::caller::Caller;
 use crate::refusal::Result;
+use crate::sales::{StillShared, still_shared_of};
 use crate::store::{
     AccountRecord, Index, Page, SEPARATOR, ServerRecord, ServerStatus, Snapshot, VirtualAccount, Window,
 };
@@ -31,6 +32,9 @@ pub struct ServerRow {
     pub closed: Option<Millis>,
     /// How long it may go without a synchronization, if the vendor has chosen a longer period.
     pub offline_days: Option<u64>,
+    /// The licenses that this account does not count as they were sold.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub still_shared: Vec<StillShared>,
     /// Central refuses it until an operator resumes the servers after a restore. Only the web UI tells operators.
     #[serde(skip)]
     pub awaits_resume: bool,
@@ -59,6 +63,7 @@ impl ServerRow {
             contested,
             closed: None,
             offline_days: server.offline_period(),
+            still_shared: Vec::new(),
             awaits_resume: shows_copies && server.refused.iter().any(|twin| twin.is_ahead),
         }
     }
@@ -74,6 +79,12 @@ impl ServerRow {
             closed: account.closed,
             ..self
         }
+    }
+
+    /// The same with [`Self::still_shared`], which also depends on the customer's orders.
+    fn with_sharing(self, snapshot: &Snapshot, account: AccountRecord) -> Result<Self> {
+        let still_shared = still_shared_of(snapshot, &account)?;
+        Ok(Self { still_shared, ..self.with(account) })
     }
 
     /// The customers that have these rows, in words. `None` if the rows have no accounts.
@@ -150,13 +161,13 @@ pub fn server_rows(snapshot: &Snapshot, caller: &Caller, server: &ServerRecord) 
 pub fn server_of(snapshot: &Snapshot, caller: &Caller, of: &VirtualAccount, now: Millis) -> Result<Option<ServerRow>> {
     let Some(bound) = &of.bound else { return Ok(None) };
     let row = ServerRow::new(caller, &snapshot.server(&bound.server)?, now);
-    Ok(snapshot.account(&bound.server, &bound.account)?.map(|account| row.with(account)))
+    snapshot.account(&bound.server, &bound.account)?.map(|account| row.with_sharing(snapshot, account)).transpose()
 }
 
 /// With `closed`, also the accounts that have ended.
 pub fn list_servers(snapshot: &Snapshot, caller: &Caller, closed: bool, window: Window) -> Result<Page<ServerRow>> {
     let bare_row = |uid: &str| -> Result<_> { Ok(ServerRow::new(caller, &snapshot.server(uid)?, snapshot.now)) };
-    let row = |account: AccountRecord| -> Result<_> { Ok(bare_row(&account.server)?.with(account)) };
+    let row = |account: AccountRecord| -> Result<_> { bare_row(&account.server)?.with_sharing(snapshot, account) };
     if let Some(customer) = &caller.smart_account {
         let since = snapshot.named_since(caller)?;
         let mut accounts = snapshot.lookup::<AccountRecord>(Index::AccountsByCustomer, customer)?;
@@ -177,7 +188,9 @@ pub fn list_servers(snapshot: &Snapshot, caller: &Caller, closed: bool, window: 
         let accounts =
             [snapshot.scan::<AccountRecord>(&["account", &uid])?, snapshot.scan(&["closed", &uid])?].concat();
         rows.extend(accounts.is_empty().then(|| server.clone()));
-        rows.extend(accounts.into_iter().map(|account| server.clone().with(account)));
+        for account in accounts {
+            rows.push(server.clone().with_sharing(snapshot, account)?);
+        }
     }
     Ok(Page::of(rows, window))
 }

@@ -22,6 +22,7 @@ use documents::{
 use license::Millis;
 use pki::ca;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// A released account. Its id stays reserved for its server and its customer.
 #[derive(Serialize, Deserialize)]
@@ -176,6 +177,8 @@ fn claimed_account(
         instances: 0,
         synchronized: None,
         closed: None,
+        counts_runs: false,
+        sharing_products: BTreeMap::new(),
     }
 }
 

@@ -242,5 +242,7 @@ fn new_account(
         instances: 0,
         synchronized: None,
         closed: None,
+        counts_runs: false,
+        sharing_products: BTreeMap::new(),
     }
 }

@@ -3,8 +3,8 @@
 
 use super::{
     Delivery, Sender, account_closed, account_unknown, admit_keys, admit_life, admit_sequence, attest, check_sync,
-    count_records, deliver, issue_server_certificate, note_freed_early, note_shortfalls, reconnect, refuse_dropped,
-    signer, take_keys, unbind,
+    count_records, deliver, issue_server_certificate, note_freed_early, note_sharing, note_shortfalls, reconnect,
+    refuse_dropped, signer, take_keys, unbind,
 };
 use crate::caller::Caller;
 use crate::public_url::location;
@@ -78,6 +78,7 @@ pub fn take_sync(
         note_shortfalls(snapshot, &book, body, change)?;
         conversions = convert_old_licenses(snapshot, &mut book, &body.conversions, change)?;
         if !body.closing {
+            note_sharing(&mut account, &book, body, change);
             delivered = deliver(snapshot, &book, &account.ca_cert.0, sender, now)?;
         }
         owner = Some(Owner {

@@ -363,6 +363,11 @@ pub struct AccountRecord {
     pub synchronized: Option<Millis>,
     /// When its server reported that the account ends. It then uses no virtual account, and is kept only as history.
     pub closed: Option<Millis>,
+    /// This and the next field are those of the last [`documents::SyncRequest`].
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub counts_runs: bool,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub sharing_products: BTreeMap<String, Vec<String>>,
 }
 
 impl AccountRecord {

@@ -11,7 +11,7 @@ pub use cache::WorklistCache;
 use crate::caller::Caller;
 use crate::customers::{AccountRow, Ending, LAPSED_KEPT, OverUsed, RENEWAL_DAYS, Renewals, account_row};
 use crate::refusal::Result;
-use crate::sales::{Exception, book_of, subscriptions_of};
+use crate::sales::{Exception, StillShared, book_of, still_shared_in, subscriptions_of};
 use crate::servers::{RegistrationRow, ServerRow, Unmet, server_rows};
 use crate::store::{
     AccountRecord, Registration, RegistrationStatus, ServerRecord, SmartAccount, Snapshot, VirtualAccount, natural,
@@ -45,6 +45,7 @@ pub struct LicenseLists {
     /// Who has ordered it, even if the terms have expired.
     pub buyers: Sorted<(), ()>,
     pub exceptions: Sorted<(), Exception>,
+    pub still_shared: Sorted<(), StillShared>,
 }
 
 /// All lists at one moment. Each has the most urgent row first.
@@ -129,6 +130,9 @@ impl Worklists {
             renewals.add(snapshot, caller, &book, &row, RENEWAL_DAYS)?;
             subscriptions.extend(subscriptions_of(snapshot, &book)?);
             self.add_positions(&row);
+            for shared in still_shared_in(snapshot, &book)? {
+                self.licenses.entry(shared.tag.clone()).or_default().still_shared.push(name, (), shared);
+            }
             dates.extend(dates_of(&book, snapshot.now));
         }
         for exception in snapshot.scan(&["entitlement", name])?.into_iter().filter_map(Exception::of) {
@@ -199,6 +203,7 @@ impl Worklists {
             license.positions.short.remove(name);
             license.buyers.remove(name);
             license.exceptions.remove(name);
+            license.still_shared.remove(name);
             // A server can report any tag, so unused entries must not stay.
             if license.positions.all.total() == 0 {
                 self.licenses.remove(&tag);

@@ -2,7 +2,8 @@
 
 use super::schedule;
 use license::{
-    Account, AccountStatus, AlertKind, AlertValues, License, Millis, NewAlert, Schedule, Severity, State, Text, warning,
+    Account, AccountStatus, AlertKind, AlertValues, CountedBy, License, Millis, NewAlert, Schedule, Severity, State,
+    Text, warning,
 };
 use pki::ca;
 use pki::jws::Jws;
@@ -55,9 +56,8 @@ impl Deadlines {
         })
     }
 
-    /// The proof arrived in a signed response, so its own signature is left to the products.
     fn read(license: &License) -> Result<Self, Box<dyn std::error::Error>> {
-        let proof: Value = serde_json::from_slice(&Jws::from_compact(&license.proof)?.payload_unverified()?)?;
+        let proof = proof_of(license)?;
         let time = |value: &Value| value.as_u64().map(Millis);
         let expires = time(&proof["expires"]).ok_or("it has no expiry date")?;
         let terms = proof["terms"].as_array().ok_or("it has no terms")?;
@@ -81,10 +81,12 @@ impl Deadlines {
         }
         let is_manual = account.sync.schedule == Schedule::Off || state.central_url(account.id).is_empty();
         let name = Text::new(&account.name);
+        let counting_due = if is_manual && lacks_counting(state, account) { account.sync.last_success } else { None };
         let warnings = [
             ("proofs", self.proof_expires.and_then(|due| about_proofs(name.clone(), due, now))),
             ("certificates", self.chain_expires.and_then(|due| about_chain(name.clone(), due, now))),
             ("rules", self.rules_change.and_then(|due| about_rules(name.clone(), due, now, is_manual))),
+            ("counting", counting_due.and_then(|due| about_rules(name.clone(), due, now, is_manual))),
             ("terms", is_manual.then(|| about_terms(state, account)).flatten()),
         ];
         let alert = |(subject, warning): (&str, Option<Warning>)| {
@@ -93,6 +95,24 @@ impl Deadlines {
         };
         warnings.into_iter().filter_map(alert).collect()
     }
+}
+
+/// The proof arrived in a signed response, so its own signature is left to the products.
+fn proof_of(license: &License) -> Result<Value, Box<dyn std::error::Error>> {
+    Ok(serde_json::from_slice(&Jws::from_compact(&license.proof)?.payload_unverified()?)?)
+}
+
+/// Whether the vendor counts runs or has named users, and the server has dropped that because the response arrived before
+/// its upgrade was finished. The proofs still have it.
+pub(super) fn lacks_counting(state: &State, account: &Account) -> bool {
+    if !state.is_upgraded() || account.sync.has_whole_policies {
+        return false;
+    }
+    let may_lack =
+        |license: &&License| license.policy.lease_seconds > 0 || license.policy.counted_by == CountedBy::User;
+    // `Deadlines::of_license` reports a proof that cannot be read.
+    let mut proofs = state.licenses(account.id).filter(may_lack).filter_map(|license| proof_of(license).ok());
+    proofs.any(|proof| proof["policy"]["counts_runs"] == true || proof["policy"]["hold_days"].as_u64() > Some(0))
 }
 
 /// The parts of an alert that depend on its cause.

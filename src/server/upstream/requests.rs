@@ -80,6 +80,7 @@ impl Upstream {
             state.licenses(account.id).filter_map(|license| Some((license.tag.clone(), license.shortfall_sent?)));
         let lacking = state.licenses(account.id).filter(|license| license.shortfall_sent.is_some());
         let advice = lacking.filter_map(|license| Some((license.tag.clone(), state.sent_advice(license.id)?.clone())));
+        let shared = state.licenses(account.id).filter(|license| !license.sharing_products_sent.is_empty());
         let body = SyncRequest {
             version: documents::VERSION,
             server: state.meta().server_uid.clone(),
@@ -102,6 +103,10 @@ impl Upstream {
                 .collect(),
             shortfalls: shortfalls.collect(),
             advice: advice.collect(),
+            counts_runs: outstanding.counts_runs,
+            sharing_products: shared
+                .map(|license| (license.tag.clone(), license.sharing_products_sent.clone()))
+                .collect(),
         };
         Ok((self.signed(documents::text(&body), None)?, signer))
     }

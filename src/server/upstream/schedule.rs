@@ -1,6 +1,7 @@
 //! Decides when an account synchronizes automatically. The time depends only on committed state. So all nodes calculate
 //! the same time, and a node that becomes active later does not miss one.
 
+use super::deadlines::lacks_counting;
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
 use jiff::{Timestamp, ToSpan};
@@ -43,6 +44,7 @@ pub enum Trigger {
     Term,
     Denial,
     Overage,
+    Upgrade,
 }
 
 impl Trigger {
@@ -53,6 +55,7 @@ impl Trigger {
             Self::Term => "start or end of a term",
             Self::Denial => "denied license",
             Self::Overage => "overage",
+            Self::Upgrade => "finished upgrade",
         }
     }
 }
@@ -95,7 +98,8 @@ pub fn plan(state: &State, account: &Account) -> Option<(Millis, Trigger)> {
     let for_term = for_term.map(|time| (spread(time.plus(CLOCK_MARGIN), TERM_JITTER), Trigger::Term));
     let for_denial = after_denials(state, account, last).map(|time| (spread(time, SHORTAGE_JITTER), Trigger::Denial));
     let for_overage = after_overage(state, account, last).map(|time| (spread(time, SHORTAGE_JITTER), Trigger::Overage));
-    [Some(regular), for_term, for_denial, for_overage].into_iter().flatten().min()
+    let for_upgrade = lacks_counting(state, account).then_some((last, Trigger::Upgrade));
+    [Some(regular), for_term, for_denial, for_overage, for_upgrade].into_iter().flatten().min()
 }
 
 pub(super) fn pools<'a>(state: &'a State, account: &Account) -> impl Iterator<Item = &'a Pool> {

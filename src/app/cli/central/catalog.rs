@@ -4,7 +4,7 @@ use super::super::error::CliError;
 use super::super::output::{Format, Row, cell, print_list, print_one, put, text_or_none};
 use super::super::terminal::Yes;
 use super::entitle::LicenseArgs;
-use super::print::{done, for_people, policy};
+use super::print::{done, for_people, policy, still_shared, warn_of_sharing};
 use super::{ask, release_date, unexpected};
 use central::admin::{CatalogRow, Exception, Reach, Reply, Request, SetCatalog, rules_in_words};
 use clap::Subcommand;
@@ -76,7 +76,8 @@ pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError>
     let request = match args.verb {
         Verb::List => {
             let Reply::Catalog(all) = ask(dir, Request::Catalog).await? else { return Err(unexpected()) };
-            print_list(format, "licenses", &all.into_iter().map(row).collect::<Vec<_>>());
+            print_list(format, "licenses", &all.iter().cloned().map(row).collect::<Vec<_>>());
+            warn_of_sharing(format, all.iter().flat_map(|listed| &listed.still_shared));
             return Ok(());
         }
         Verb::Set(args) => return set(dir, *args, format).await,
@@ -130,6 +131,7 @@ fn row(listed: CatalogRow) -> Row {
         .json_only("coveredBy", cell(listed.covered_by))
         .json_only("exportControlled", cell(listed.export_controlled))
         .json_only("exceptions", listed.exceptions.into_iter().map(|own| json!(exception_row(own))).collect())
+        .json_only("stillShared", still_shared(&listed.still_shared))
 }
 
 pub fn exception_row(own: Exception) -> Row {

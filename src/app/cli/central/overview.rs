@@ -3,7 +3,7 @@
 use super::super::error::CliError;
 use super::super::output::{Format, Row, cell, print_list, print_one, put, text_or_none, time};
 use super::catalog::exception_row;
-use super::print::{account_rows, registration_row, server_row, with_details};
+use super::print::{account_rows, registration_row, server_row, warn_of_sharing, with_details};
 use super::{ask, details, unexpected};
 use central::admin::{Customer, Ending, Happening, OverUsed, RENEWAL_DAYS, Reply, Request, Unmet};
 use serde_json::json;
@@ -68,7 +68,7 @@ pub async fn show(dir: &Path, smart_account: String, format: Format) -> Result<(
         ("licenses", "Licenses", found.accounts.into_iter().flat_map(account_rows).map(own).collect()),
         ("exceptions", "Exceptions", found.exceptions.into_iter().map(exception_row).map(own).collect()),
         ("orders", "Orders", found.orders.iter().flat_map(super::order::line_rows).map(own).collect()),
-        ("servers", "Servers", found.servers.into_iter().map(server_row).map(own).collect()),
+        ("servers", "Servers", found.servers.iter().cloned().map(server_row).map(own).collect()),
         ("registrations", "Invitations", found.registrations.into_iter().map(registration_row).map(own).collect()),
         ("users", "Users", found.users.into_iter().map(|user| Row::new().with("user", cell(user.name))).collect()),
         ("history", "History", history.into_iter().map(happening).collect()),
@@ -79,6 +79,7 @@ pub async fn show(dir: &Path, smart_account: String, format: Format) -> Result<(
         text.iter().filter(|_| format == Format::Table).for_each(|text| put(&format!("{name}: {text}\n\n")));
     }
     print_lists(format, with_details(head.with("created", time(found.created.0)), &details), lists);
+    warn_of_sharing(format, found.servers.iter().flat_map(|server| &server.still_shared));
     Ok(())
 }
 

@@ -5,7 +5,7 @@ use super::super::output::{Format, Row, cell, print_list, print_one, put, text_o
 use super::unexpected;
 use central::admin::{
     AccountRow, CentralEvent, CustomerDetails, Day, MeterSum, OldLicense, Order, QuantityFrom, RegistrationRow, Reply,
-    ServerRow, SettingRow, TokenRow, UserRow,
+    ServerRow, SettingRow, StillShared, TokenRow, UserRow,
 };
 use documents::LicenseTerms;
 use license::Millis;
@@ -30,8 +30,8 @@ pub fn list(format: Format, reply: Reply) -> Result<(), CliError> {
             print_list(format, "registrations", &rows.into_iter().map(registration_row).collect::<Vec<_>>());
         }
         Reply::Servers(rows) => {
-            let rows: Vec<Row> = rows.into_iter().map(server_row).collect();
-            print_list(format, "servers", &rows);
+            print_list(format, "servers", &rows.iter().cloned().map(server_row).collect::<Vec<_>>());
+            warn_of_sharing(format, rows.iter().flat_map(|row| &row.still_shared));
         }
         Reply::Orders(orders) => {
             print_list(format, "changes", &orders.into_iter().map(order_row).collect::<Vec<_>>());
@@ -228,6 +228,23 @@ fn terms(license: &LicenseTerms) -> Value {
     terms.collect()
 }
 
+/// Warns below a table. JSON has the same in the field `stillShared`.
+pub fn warn_of_sharing<'a>(format: Format, all: impl Iterator<Item = &'a StillShared>) {
+    if format == Format::Table {
+        all.for_each(|shared| put(&format!("Warning: {shared}\n")));
+    }
+}
+
+pub fn still_shared(all: &[StillShared]) -> Value {
+    let rows = all.iter().map(|shared| {
+        json!({
+            "smartAccount": shared.smart_account, "virtualAccount": shared.virtual_account, "server": shared.server,
+            "license": shared.tag, "cause": shared.cause, "products": shared.products,
+        })
+    });
+    rows.collect()
+}
+
 pub fn server_row(server: ServerRow) -> Row {
     Row::new()
         .with("server", cell(server.server))
@@ -245,4 +262,5 @@ pub fn server_row(server: ServerRow) -> Row {
         .json_only("lastContact", time(server.last_contact.0))
         .json_only("contested", cell(server.contested))
         .json_only("closed", time(server.closed.unwrap_or_default().0))
+        .json_only("stillShared", still_shared(&server.still_shared))
 }

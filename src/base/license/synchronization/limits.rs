@@ -24,3 +24,5 @@ const _: () = assert!(
 );
 /// The period whose denials and waits the vendor learns: the time between two synchronizations.
 pub(crate) const SHORTFALL_PERIOD: u64 = SYNC_DUE;
+/// The same period for the products that share seats which are counted by run.
+pub(crate) const SHARING_DAYS: u64 = SYNC_DUE / Millis::DAY;

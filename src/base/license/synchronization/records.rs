@@ -95,6 +95,9 @@ pub struct SyncState {
     pub renew_keys: bool,
     /// Old licenses or many usage records wait, so the next synchronization should start now.
     pub backlog: bool,
+    /// The last response was applied after the upgrade from release 0.7.0. Until then, policies lose their
+    /// `counts_runs` and `hold_days`.
+    pub has_whole_policies: bool,
 }
 
 impl SyncState {
@@ -142,6 +145,8 @@ pub struct SyncOutstanding {
     pub renews_keys: bool,
     /// Old licenses, each with its [`crate::ConversionStatus::question`].
     pub conversions: Vec<(Digest32, bool)>,
+    /// Whether the server could count runs and keep named users at that time.
+    pub counts_runs: bool,
 }
 
 /// The answers of central, in the order of the request. An older central sends none.

@@ -30,6 +30,8 @@ pub const MAX_BORROW_DAYS: u64 = 365;
 pub const MAX_HOLD_DAYS: u64 = 365;
 /// The entries of [`crate::License::sharing_products`]. A vendor has only a few versions in the field.
 pub const MAX_SHARING_PRODUCTS: usize = 16;
+/// These entries in one synchronization, for all licenses together. Those of 600 licenses would not fit into a document.
+pub const MAX_SHARING_PRODUCTS_SENT: usize = 64;
 pub const MAX_REPORT_DAYS: u64 = 365;
 /// Labels of one license, and bytes of one label. They fit on a line.
 pub const MAX_LABELS: usize = 16;

@@ -67,6 +67,8 @@ pub struct License {
     /// The products that have taken its seats for a whole state directory although it is counted by run. Each is a
     /// product ID with its version, and has the last day (since the epoch) on which it did.
     pub sharing_products: std::collections::BTreeMap<String, u64>,
+    /// The recent ones of these products when the newest synchronization began.
+    pub sharing_products_sent: Vec<String>,
 }
 
 /// The purchased terms of a license from central, for the default virtual account.

@@ -106,6 +106,9 @@ impl Apply<'_> {
             Command::ActivateAccount { .. } => self.activate_account(command)?,
             _ => self.complete_sync(command)?,
         };
+        if self.state.is_upgraded() {
+            self.change_account(account, |account| account.sync.has_whole_policies = true);
+        }
         let changed = self.state.licenses(account).filter(|license| !license.proof.is_empty() || !proofs.is_empty());
         for id in changed.map(|license| license.id).collect::<Vec<_>>() {
             self.change_license(id, |license| {

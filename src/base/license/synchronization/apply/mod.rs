@@ -2,6 +2,7 @@
 
 mod conversions;
 mod entitlements;
+mod sharing_products;
 
 use super::{
     CONVERSIONS_AT_ONCE, OVERDUE_PER_APPLY, SYNC_DROPPED, SYNC_DUE, Schedule, SentAdvice, SyncOutstanding, VendorAdvice,
@@ -83,6 +84,7 @@ impl Apply<'_> {
             self.change_license(license, |license| license.freed_early_sent = license.freed_early);
         }
         self.freeze_shortfalls(id);
+        self.freeze_sharing_products(id);
         let outstanding = SyncOutstanding {
             seq,
             begun,
@@ -95,6 +97,7 @@ impl Apply<'_> {
             closing,
             renews_keys,
             conversions,
+            counts_runs: self.state.is_upgraded(),
         };
         self.change_account(id, |account| {
             (account.sync.seq, account.sync.backlog) = (seq, backlog);
