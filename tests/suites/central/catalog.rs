@@ -31,7 +31,7 @@ impl Shop {
         }
     }
 
-    fn rules_of(&self, name: &str, tag: &str) -> String {
+    pub fn rules_of(&self, name: &str, tag: &str) -> String {
         let customer = self.sales(json!({"customer": {"smart_account": name}})).unwrap();
         let license = customer["accounts"][0]["licenses"].as_array().unwrap().iter().find(|has| has["tag"] == tag);
         central::admin::rules_in_words(&serde_json::from_value(license.unwrap().clone()).unwrap()).join("; ")
@@ -73,16 +73,16 @@ async fn a_change_reaches_all_customers_without_an_exception() {
     // The exception outlives a time in which the catalog has the same value.
     assert_eq!([30, 30, 7].map(|days| grace(days, false)), [[1, 1], [0, 0], [1, 1]]);
     assert_eq!(shop.list(json!({"tag": "S", "policy": {"lease_seconds": 90}})), [2, 0]);
-    assert_eq!(shop.rules_of("Special", "S"), "lease: 90 s; grace: 30 days");
+    assert_eq!(shop.rules_of("Special", "S"), "lease: 90 s; counted by: run; grace: 30 days");
     shop.register().await;
     let obeyed = shop.ledger.state().license_by_tag(shop.account, "S").unwrap().policy.in_words();
-    assert_eq!(obeyed, ["lease: 90 s", "grace: 7 days"]);
+    assert_eq!(obeyed, ["lease: 90 s", "counted by: run", "grace: 7 days"]);
 
     shop.ask(json!({"rename-account": {"smart_account": "Special", "name": "Usual"}})).unwrap();
     assert_eq!(grace(8, false), [1, 1]);
     shop.sales(json!({"follow-catalog": {"smart_account": "Usual", "virtual_account": "Default", "tag": "S"}}))
         .unwrap();
-    assert_eq!(shop.rules_of("Usual", "S"), "lease: 90 s; grace: 8 days");
+    assert_eq!(shop.rules_of("Usual", "S"), "lease: 90 s; counted by: run; grace: 8 days");
     assert_eq!(grace(9, false), [2, 0]);
 
     shop.sell_to("Other", json!({"tag": "NEW", "name": "New", "policy": {"attributes": {"licensee": "Other"}}}));
@@ -92,7 +92,7 @@ async fn a_change_reaches_all_customers_without_an_exception() {
 
 #[test]
 fn a_new_floating_license_refuses_overage_and_a_sold_one_stays_as_it_is() {
-    const LIMITED: &str = "over-use: refuse; lease: 60 s";
+    const LIMITED: &str = "over-use: refuse; lease: 60 s; counted by: run";
     let shop = Shop::new();
     let lease = json!({"lease_seconds": 60});
     let order = |tag: &str, policy: &Value| {
@@ -110,7 +110,7 @@ fn a_new_floating_license_refuses_overage_and_a_sold_one_stays_as_it_is() {
     }
     assert_eq!(["LISTED", "UNSOLD", "SOLD"].map(|tag| order(tag, &json!({}))), [LIMITED, LIMITED, "lease: 60 s"]);
     assert_eq!(["INTRODUCED", "PLAIN"].map(|tag| order(tag, &lease)), [LIMITED; 2]);
-    assert_eq!(order("CHOSEN", &json!({"lease_seconds": 60, "over_use": "allow"})), "lease: 60 s");
+    assert_eq!(order("CHOSEN", &json!({"lease_seconds": 60, "over_use": "allow"})), "lease: 60 s; counted by: run");
     let entitled =
         of_customer(json!({"tag": "ENTITLED", "name": "Entitled", "quantity": 2, "perpetual": true, "policy": lease}));
     shop.ask(json!({"set-license": entitled})).unwrap();

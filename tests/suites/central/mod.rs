@@ -5,6 +5,7 @@ mod backup;
 mod bookings;
 mod catalog;
 mod closing;
+mod counting;
 mod customer_pages;
 mod customers;
 mod every_sale;

@@ -59,7 +59,7 @@ async fn the_first_day_leads_from_the_login_to_an_invitation() {
     let seat = [("tag", "SEAT"), ("name", "Seat"), ("over-use", "refuse"), ("lease", "300"), ("borrow", "")];
     let saved = ann.post(&floating, &seat).await;
     let license = ann.get(&saved.location.unwrap()).await;
-    license.says("overage: refuse; lease: 300 s");
+    license.says("overage: refuse; lease: 300 s; counted by: run");
     ann.post(&link(&kinds, "New metered license"), &[("tag", "GB"), ("name", "Traffic"), ("meter", "GB")])
         .await
         .says("Meter");

@@ -4,6 +4,7 @@
 mod answers;
 mod commands;
 mod conversion;
+mod counting;
 mod data;
 mod declarations;
 mod finish;

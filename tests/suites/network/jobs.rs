@@ -272,6 +272,10 @@ fn a_command_gets_its_signals_and_gives_its_exit_code_and_its_seat() {
     }
     farm.nothing_is_left();
 
+    // If runs were counted, any token would register one.
+    let shared = "central entitle --smart-account Corp --virtual-account TEST-1 --license SOLVER --counted-by instance";
+    farm.cluster.central(&Vec::from_iter(shared.split(' ')));
+    farm.json("sync now --account TEST-1");
     farm.token = farm.json("token create --account TEST-1");
     assert_eq!(farm.start("lasting", "", "true").code(), Some(1));
     farm.until("lasting.said", "not for jobs");

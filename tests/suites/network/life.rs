@@ -25,7 +25,7 @@ impl Site {
         let mut cluster = Cluster::alone();
         cluster.licensed();
         let order = "central entitle --smart-account Corp --virtual-account TEST-1 --license SEAT --name Seat \
-                     --quantity 9 --perpetual";
+                     --quantity 9 --perpetual --counted-by instance";
         cluster.central(
             &[&order.split(' ').collect::<Vec<_>>()[..], &["--lease", LEASE, "--overage", "allow", "--borrow", "7"]]
                 .concat(),
