@@ -102,8 +102,8 @@ fn proof_of(license: &License) -> Result<Value, Box<dyn std::error::Error>> {
     Ok(serde_json::from_slice(&Jws::from_compact(&license.proof)?.payload_unverified()?)?)
 }
 
-/// Whether the vendor counts runs or has named users, and the server has dropped that because the response arrived before
-/// its upgrade was finished. The proofs still have it.
+/// Whether the vendor counts runs or has named users, and the server has dropped that because the response arrived
+/// before its upgrade was finished. The proofs still have it.
 pub(super) fn lacks_counting(state: &State, account: &Account) -> bool {
     if !state.is_upgraded() || account.sync.has_whole_policies {
         return false;

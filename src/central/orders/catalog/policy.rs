@@ -158,7 +158,7 @@ impl PolicyChange {
             None | Some(0) => Ok(0),
             Some(_) => Err(invalid(
                 "holding time",
-                "only a license that is counted by user has a holding time; count it by user, or remove the holding time",
+                "a holding time is only for a license per user; count it by user, or remove the holding time",
             )),
         }
     }
