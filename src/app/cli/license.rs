@@ -176,6 +176,7 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
                         "leaseSeconds",
                         "borrowDays",
                         "countedBy",
+                        "holdDays",
                         "meter",
                         "copies",
                         "graceDays",

@@ -26,7 +26,7 @@ impl Laptop {
         let mut cluster = Cluster::alone();
         cluster.licensed();
         let order = "central entitle --smart-account Corp --virtual-account TEST-1 --license SEAT --name Seat \
-                     --quantity 2 --perpetual --lease 15 --borrow 30 --overage refuse";
+                     --quantity 2 --perpetual --lease 15 --borrow 30 --overage refuse --counted-by instance";
         cluster.central(&Vec::from_iter(order.split_whitespace()));
         cluster.run(PRIMARY, &["sync", "now", "--account", "TEST-1"]);
         let connection = text(&cluster.json(PRIMARY, &["token", "create"]), "connection");

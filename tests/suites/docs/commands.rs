@@ -32,6 +32,7 @@ const OPTION_SETS: [(&str, &[&str]); 5] = [
             "no-attributes",
             "borrow",
             "counted-by",
+            "hold",
             "meter",
             "first-report",
             "report-every",

@@ -119,6 +119,8 @@ fn central_reads_every_document() {
         freed_early: Default::default(),
         shortfalls: Default::default(),
         advice: Default::default(),
+        counts_runs: true,
+        sharing_products: Default::default(),
         version: documents::VERSION,
         server: "00ff".into(),
         life: registration.life,

@@ -331,6 +331,7 @@ pub fn policy(policy: &license::Policy) -> Policy {
         grace_days: policy.grace() / Millis::DAY,
         versions: policy.versions.as_ref().map(ToString::to_string).unwrap_or_default(),
         maintenance_until: policy.maintenance_until.clone().unwrap_or_default(),
+        hold_days: policy.hold_days,
     }
 }
 

@@ -162,6 +162,9 @@ impl Apply<'_> {
         let Self { state, changes, .. } = self;
         state.meta.marks = state.meta.marks.until(present.day());
         state.instances.revise(changes, |instance| present.date_instance(instance));
+        state.licenses.revise(changes, |license| {
+            license.sharing_products.values_mut().for_each(|day| *day = present.day().min(*day));
+        });
         state.unreturned.revise(changes, |kept| {
             present.date_instance(&mut kept.product);
             kept.until = kept.product.borrowed().fold(kept.until, Millis::min);
