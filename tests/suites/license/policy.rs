@@ -459,9 +459,12 @@ proptest! {
                     for (n, license) in (first..).zip(entitlements) {
                         license.policy.over_use = [OverUse::Allow, OverUse::Tolerate(50), OverUse::Refuse][n % 3];
                         license.policy.lease_seconds = n as u64 % 2 * 60;
+                        license.policy.counts_runs = n % 4 == 1;
                     }
                 }
-                Command::Numbered { sender, .. } => *sender = holding(0),
+                Command::Numbered { sender, number, .. } => {
+                    *sender = Sender { run_lease: if number.is_multiple_of(3) { 0 } else { 60 }, ..holding(0) };
+                }
                 _ => {}
             }
             checked(&mut state, at, &request);
