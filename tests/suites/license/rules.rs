@@ -29,6 +29,7 @@ mod policy;
 mod privacy;
 mod queue;
 mod requirement;
+mod runs;
 mod sharing;
 mod stranded;
 mod substitution;

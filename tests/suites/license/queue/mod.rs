@@ -65,6 +65,18 @@ impl Farm {
         }
     }
 
+    /// Replaces the products with runs of one state directory.
+    fn with_runs(mut self) -> Self {
+        let origin = run_of(&self.server.state, self.server.products[0]);
+        for n in 0..self.products.len() {
+            let certificate = certificate_at(self.server.now, 500 + n as u64);
+            let outcome = self.run(register_run(origin.clone(), certificate));
+            let Outcome::Registered(registered) = outcome else { panic!("{outcome:?}") };
+            self.products[n] = registered.instance;
+        }
+        self
+    }
+
     fn sell(&mut self, sold: Vec<Entitlement>) {
         let account = self.server.account;
         let Outcome::SyncBegun { seq } = self.run(Command::BeginSync { account }) else { panic!() };

@@ -46,6 +46,8 @@ struct Run {
     over_use: [OverUse; LICENSES],
     /// The customer's own limit for the third license.
     refuses_overage: bool,
+    /// The products are runs, and the licenses are counted by run.
+    counts_runs: bool,
     arrivals: u64,
     /// Empty for a site with only label reservations and user caps.
     groups: Vec<RuleTarget>,
@@ -55,12 +57,14 @@ struct Run {
 impl Run {
     fn new(seed: u64, farm: Farm) -> Self {
         let over_use = [OverUse::Refuse; LICENSES];
+        let counts_runs = farm.server.state.instance(farm.products[0]).unwrap().ephemeral;
         let mut run = Self {
             random: seed,
             farm,
             site: Site::default(),
             over_use,
             refuses_overage: false,
+            counts_runs,
             arrivals: 0,
             groups: Vec::new(),
             log: Vec::new(),
@@ -88,6 +92,9 @@ impl Run {
     fn sell(&mut self) {
         let mut sold: [_; LICENSES] = from_fn(|n| seat(n, self.site.purchased[n], self.over_use[n]));
         sold[0].covered_by.extend(self.site.second_covers_first.then(|| LETTERS[1].into()));
+        for license in &mut sold {
+            license.policy.counts_runs = self.counts_runs;
+        }
         if self.site.third_counts_users {
             sold[2].policy.counted_by = CountedBy::User;
         }
@@ -199,6 +206,7 @@ impl Run {
             waits: how == How::Wait,
             borrow_days: (how == How::Borrow).then_some(30),
             label: NAMES[label].into(),
+            run_lease: if self.counts_runs { 60 } else { 0 },
             ..super::once(&spelling)
         };
         let response = self.farm.request(n, wanted, sender, separately);
@@ -209,7 +217,10 @@ impl Run {
             explained.is_some_and(|(license, denial)| denial != response.denials[license]),
             "the explanation was wrong",
         )?;
-        self.check_demand(n, &response)?;
+        // The denials of runs form series, as those of jobs do. `demand.rs` checks them.
+        if !self.counts_runs {
+            self.check_demand(n, &response)?;
+        }
         self.check_borrowing(&before, n)?;
         let is_queued = |wish: &Wish| {
             (0..LICENSES).any(|l| {
@@ -419,6 +430,13 @@ fn random_sites_keep_the_properties() {
     }
     assert!(violations.is_empty(), "{violations:#?}");
     assert_eq!(unseen, [""; 0]);
+}
+
+#[test]
+fn the_runs_of_one_directory_keep_the_properties_of_separate_products() {
+    let farm = Farm { checks: false, ..Farm::empty(DATA_VERSION, PRODUCTS) }.with_runs();
+    let violations = Vec::from_iter(seeds(40).filter_map(|seed| Run::new(seed, farm.clone()).violation(seed)));
+    assert!(violations.is_empty(), "{violations:#?}");
 }
 
 #[test]
