@@ -1,5 +1,7 @@
 //! The pinned requests of data version 12. While the version is open, add a request for each new effect here.
 
+mod counting;
+
 use super::results::Requests;
 use fixtures::rig::{Rig, authorize, complete, create_token, entitlement, perpetual, register};
 use fixtures::workloads::JobPool;
@@ -45,7 +47,7 @@ pub fn requests() -> Vec<Requests> {
     channel_progress(&mut server);
     addresses(&mut server);
     wrong_time(&mut server);
-    vec![server.requests, defaults(11).requests]
+    vec![server.requests, defaults(11).requests, counting::requests()]
 }
 
 fn addresses(server: &mut Server) {
