@@ -10,7 +10,8 @@ use crate::setup::Access;
 use crate::story::Story;
 use crate::world::{PRIVATE_NETWORK, SECOND, World, control, note, spawn};
 use crate::{
-    Options, clocks, disasters, durability, history, leases, losses, names, partitions, queue, setup, unattended,
+    Options, clocks, disasters, durability, history, leases, losses, named_users, names, partitions, queue, runs,
+    setup, unattended,
 };
 use anyhow::{Context, Result, ensure};
 use clap::ValueEnum;
@@ -110,7 +111,7 @@ pub async fn run(options: &Options) -> Result<()> {
     let world = setup::start_nodes(options)?;
     let mut faults = world.shuffled(Fault::value_variants().iter().copied().filter(|fault| fault.fits(world.access)));
     faults.truncate(world.pick(2..=10));
-    let token = setup::license(world, options.queue).await?;
+    let token = setup::license(world, options).await?;
     let mut first_products = None;
     if world.access == Access::Direct {
         first_products = Some((Products::start(world, &token).await?, crate::products::sleeper(world, &token).await?));
@@ -125,6 +126,9 @@ pub async fn run(options: &Options) -> Result<()> {
     world.data_nodes().for_each(|node| spawn(history::administer(world, node)));
     if options.queue {
         queue::check(world, &token).await?;
+    }
+    if options.counting {
+        named_users::check_during(world, &token, runs::check(world, &token)).await?;
     }
     if let Some(story) = story {
         let baseline = Baseline::take(world).await?;

@@ -16,6 +16,7 @@ mod history;
 mod leases;
 mod losses;
 mod moments;
+mod named_users;
 mod names;
 mod node;
 mod notifications;
@@ -24,6 +25,7 @@ mod partitions;
 mod products;
 mod queue;
 mod runner;
+mod runs;
 mod setup;
 mod story;
 mod unattended;
@@ -50,6 +52,9 @@ struct Options {
     /// Check the queue for seats through two failovers, before the episodes
     #[arg(long)]
     queue: bool,
+    /// Check licenses that are counted by run, and named users, through two failovers, before the episodes
+    #[arg(long)]
+    counting: bool,
     /// Run these story files instead of episodes, each with every seed
     #[arg(long, num_args = 1..)]
     story: Vec<PathBuf>,
@@ -97,6 +102,7 @@ impl Options {
         arguments.extend(pair.map(|value| format!("--pair={}", value.get_name())));
         arguments.extend(self.fence.map(|fence| format!("--fence={fence}")));
         arguments.extend(self.queue.then(|| "--queue".to_owned()));
+        arguments.extend(self.counting.then(|| "--counting".to_owned()));
         arguments
     }
 }

@@ -158,6 +158,16 @@ async fn keeps_served_data(world: &World, advice: &Advice) -> bool {
     }
 }
 
+/// The active node fails for some seconds, and the operator makes the cluster normal again.
+pub async fn fail_over(world: &World) -> Result<()> {
+    sleep(world.millis(10, 5_000)).await;
+    let active = world.need_active().await?;
+    let outage = if world.chance(0.5) { active.crash() } else { active.power_off() };
+    sleep(world.millis(3_000, 8_000)).await;
+    drop(outage);
+    Operator::new(world).restore_cluster().await
+}
+
 pub async fn provision(node: &Node, active: &Node) -> Result<()> {
     let invitation = active.run("ha invite -o json").await?;
     let verb = if node.is_witness() { "join --witness" } else { "join" };

@@ -246,10 +246,22 @@ pub fn open(world: &World, settings: &[&str]) -> Result<Core> {
 }
 
 fn open_at(host: &str, settings: &[&str]) -> Result<Core> {
+    Ok(Core::open_with(None, setup_at(host, settings)?, now())?)
+}
+
+pub fn setup_at(host: &str, settings: &[&str]) -> Result<Setup> {
     let own = [format!("url={}", url_of(host)), format!("root={}", std::fs::read_to_string(VENDOR_ROOT)?)];
     let common = ["root=any", "pid=SIM", "product_type=Solver", "software_version=1", "timeout_ms=5000"];
     let all = own.iter().map(String::as_str).chain(common).chain(settings.iter().copied());
-    Ok(Core::open_with(None, Setup::parse(all)?, now())?)
+    Ok(Setup::parse(all)?)
+}
+
+/// Repeats a call until a server responds.
+pub async fn drive_patiently(world: &World, core: &RefCell<Core>, call: Call, wait_ms: Option<u64>) -> Result<()> {
+    while let Err(error) = drive(world, core, call.clone(), wait_ms).await {
+        ensure!(error.is_temporary(), error);
+    }
+    Ok(())
 }
 
 /// Carries out one call of an agent.

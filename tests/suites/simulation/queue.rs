@@ -1,8 +1,8 @@
 //! The queue keeps its properties through failovers. Small jobs with add-on requests, a cap and short time limits
 //! compete with a job that needs all seats, one of which is borrowed at first.
 
-use crate::operator::Operator;
-use crate::products::{License, drive, now, open};
+use crate::operator::fail_over;
+use crate::products::{License, drive, drive_patiently, now, open};
 use crate::world::{SECOND, World};
 use agent::{Call, Core, LicenseCount, Status};
 use anyhow::{Result, ensure};
@@ -62,23 +62,14 @@ pub async fn check(world: &World, token: &str) -> Result<()> {
 
 impl Farm<'_> {
     async fn fail_and_check(&self) -> Result<()> {
-        self.fail_over().await?;
+        fail_over(self.world).await?;
         self.small.iter().for_each(|job| job.has_run.set(false));
         let all_ran = async || Ok(self.small.iter().all(|job| job.has_run.get()));
         self.world.eventually("small jobs use the seats that the large one cannot", BOUND, all_ran).await?;
         ensure!(self.large.status().place == Some(1), "the large job has lost its position");
         self.request(&self.borrower, [0, 0], None).await?;
-        self.fail_over().await?;
+        fail_over(self.world).await?;
         self.world.eventually("the large job runs", BOUND, async || Ok(self.large.has_run.get())).await
-    }
-
-    async fn fail_over(&self) -> Result<()> {
-        sleep(self.world.millis(10, 5_000)).await;
-        let active = self.world.need_active().await?;
-        let outage = if self.world.chance(0.5) { active.crash() } else { active.power_off() };
-        sleep(self.world.millis(3_000, 8_000)).await;
-        drop(outage);
-        Operator::new(self.world).restore_cluster().await
     }
 
     async fn run_large(&self) -> Result<()> {
@@ -128,9 +119,7 @@ impl Farm<'_> {
     }
 
     async fn call(&self, job: &Job, call: Call, wait_ms: Option<u64>) -> Result<()> {
-        while let Err(error) = drive(self.world, &job.core, call.clone(), wait_ms).await {
-            ensure!(error.code() == "unreachable", error);
-        }
+        drive_patiently(self.world, &job.core, call, wait_ms).await?;
         for (n, License { tag, quantity }) in LICENSES.into_iter().enumerate() {
             let jobs = self.small.iter().chain([&self.borrower, &self.large, &self.cancelled]);
             let in_use: u64 = jobs.map(|job| job.in_use()[n]).sum();

@@ -2,9 +2,11 @@
 
 use crate::episodes::Episode;
 use crate::history::History;
+use crate::named_users::NAMED;
 use crate::node::{Node, WITNESS};
 use crate::products::{COUNTED, SEAT_LEASE, SEATS, SPARE};
 use crate::queue::{MESHER, SOLVER};
+use crate::runs::{MODULE, TOKENS};
 use crate::world::{CLIENT_HOST, SECOND, VIP, World, command, control, field, licraft, note, spawn};
 use crate::{Options, agents, balancer, dns, operator};
 use anyhow::{Result, anyhow};
@@ -199,9 +201,9 @@ fn choose_cluster(world: &mut World, options: &Options) -> Topology {
 }
 
 /// Sets up the first node, and returns a registration token.
-pub async fn license(world: &World, with_queue: bool) -> Result<String> {
+pub async fn license(world: &World, options: &Options) -> Result<String> {
     let first = &world.nodes[0];
-    let registration_code = sell(with_queue).await?;
+    let registration_code = sell(options).await?;
     let mut serve = command(&format!("central serve --dir central --listen {CENTRAL}"));
     let _central = serve.stdout(Stdio::null()).stderr(Stdio::null()).spawn()?;
     world
@@ -231,15 +233,22 @@ pub async fn deploy(world: &World) -> Result<()> {
 }
 
 /// Returns the customer's registration code.
-async fn sell(with_queue: bool) -> Result<String> {
+async fn sell(options: &Options) -> Result<String> {
     let central = async |arguments: &str| licraft(&format!("central {arguments} --dir central")).await;
     let customer = "--smart-account Corp --virtual-account Site";
     central("init --name Vendor").await?;
     central("customer create Corp --virtual-account Site").await?;
     let seat_rules = format!("--overage refuse --lease {}", SEAT_LEASE.as_secs());
-    let limited = [(COUNTED, "--overage refuse"), (SEATS, &*seat_rules), (SPARE, "--overage allow --lease 60")];
-    let queued = [(SOLVER, "--overage allow --lease 60 --borrow 1"), (MESHER, "--overage allow --lease 60")];
-    for (license, rules) in limited.into_iter().chain(queued.into_iter().filter(|_| with_queue)) {
+    let run_rules = format!("{seat_rules} --counted-by run --borrow 1");
+    let mut sold = vec![(COUNTED, "--overage refuse"), (SEATS, &*seat_rules), (SPARE, "--overage allow --lease 60")];
+    if options.queue {
+        sold.extend([(SOLVER, "--overage allow --lease 60 --borrow 1"), (MESHER, "--overage allow --lease 60")]);
+    }
+    if options.counting {
+        let named_rules = "--overage refuse --counted-by user --hold 30";
+        sold.extend([(TOKENS, &*run_rules), (MODULE, "--overage refuse"), (NAMED, named_rules)]);
+    }
+    for (license, rules) in sold {
         let order = format!("--license {0} --name {0} --quantity {1}", license.tag, license.quantity);
         central(&format!("entitle {customer} {order} --perpetual {rules}")).await?;
     }

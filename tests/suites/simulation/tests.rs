@@ -128,6 +128,11 @@ mod simulation {
     }
 
     #[test]
+    fn runs_and_named_users_are_counted_through_failovers() {
+        simulate(&format!("1 --seeds={} --episodes=0 --counting --topology=witness --access=bind", seeds(1, 8)));
+    }
+
+    #[test]
     fn every_story_ends_well() {
         let stories = std::fs::read_dir("tests/suites/simulation/stories").unwrap();
         let files = stories.map(|entry| entry.unwrap().path().display().to_string());
