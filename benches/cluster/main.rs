@@ -1,6 +1,7 @@
 //! Measurements of the whole system: `cargo bench --bench cluster`, or with names of parts: `-- proposer seats`.
 //!
-//! Parts: `disk`, `proposer`, `trap`, `quiet`, `newcomer`, `licensing`, `seats`, `queue`, `rules`, `apply`, `reports`.
+//! Parts: `disk`, `proposer`, `trap`, `quiet`, `newcomer`, `licensing`, `seats`, `queue`, `runs`, `first-runs`,
+//! `rules`, `apply`, `reports`.
 //! `--quick` makes few and short runs, to check that everything works. A slow result is no failure.
 //! `-- headline PROGRAM` measures the figures of docs/performance.md; `benches/run` builds and runs it.
 //! `-- compare PROGRAM_A PROGRAM_B` compares two programs in turns.
@@ -21,6 +22,7 @@ mod queue;
 mod report;
 mod rest;
 mod rules;
+mod runs;
 mod sample;
 mod seats;
 mod sites;
@@ -33,13 +35,29 @@ mod usage;
 use anyhow::Result;
 use std::time::Duration;
 
-const PARTS: [&str; 11] =
-    ["disk", "proposer", "trap", "quiet", "newcomer", "licensing", "seats", "queue", "rules", "apply", "reports"];
+const PARTS: [&str; 13] = [
+    "disk",
+    "proposer",
+    "trap",
+    "quiet",
+    "newcomer",
+    "licensing",
+    "seats",
+    "queue",
+    "runs",
+    "first-runs",
+    "rules",
+    "apply",
+    "reports",
+];
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> Result<()> {
+    if let Some(directory) = std::env::var_os(runs::DIRECTORY) {
+        return runs::child(directory.as_ref());
+    }
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     if let Ok(spec) = std::env::var(proposer::NODE) {
         return runtime.block_on(proposer::child(&spec));
@@ -91,6 +109,14 @@ fn main() -> Result<()> {
     }
     if wanted("queue") {
         report::print("The queue for seats", &queue::measure(runs, quick)?);
+    }
+    if wanted("runs") {
+        let rows = runs::measure(&[runs::Start::Unregistered, runs::Start::Registered], runs.min(3), quick)?;
+        report::print("Checkouts that start at once, until all hold their seats", &rows);
+    }
+    if wanted("first-runs") {
+        let rows = runs::measure(&[runs::Start::Registering], 1, quick)?;
+        report::print("The same at the first start of a product that passes the connection string", &rows);
     }
     if wanted("rules") {
         turns::print(

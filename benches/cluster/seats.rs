@@ -74,7 +74,7 @@ fn simulate(system: &System, tag: &str, products: u64, options: &str) -> Result<
     system.simulate_with(&system.token, &[format!("{tag}=1")], &options.split_whitespace().collect::<Vec<_>>())
 }
 
-fn in_use(system: &System, tag: &str) -> Result<f64> {
+pub fn in_use(system: &System, tag: &str) -> Result<f64> {
     let shown: Value = serde_json::from_slice(&system.run(&["license", "show", tag, "-o", "json"])?)?;
     number(&shown["licenses"][0], "inUse")
 }
