@@ -76,11 +76,14 @@ func (s *Seat) notGranted(status Status, tag string) error {
 	}
 	s.agent.mu.Lock()
 	advice := s.agent.outageNotice()
+	detail := s.agent.maintenanceDenial(tag)
 	s.agent.mu.Unlock()
 	if advice == "" {
 		advice = "Ask your license administrator."
 	}
-	detail := fmt.Sprintf("The license for %s cannot be used (%s). %s", tag, state, advice)
+	if detail == "" {
+		detail = fmt.Sprintf("The license for %s cannot be used (%s). %s", tag, state, advice)
+	}
 	return denialError(CodeNotGranted, tag, detail, s.agent.checkoutCause(tag, ""))
 }
 

@@ -3,7 +3,10 @@ package licraft
 // Combines the claims of the processes that share a directory into the one request of their product.
 // ../processes.md has the rules.
 
-import "strings"
+import (
+	"sort"
+	"strings"
+)
 
 // requestLessEvery limits how often a process replaces a larger count that was denied.
 const requestLessEvery = 30 * second
@@ -24,13 +27,21 @@ type claim struct {
 	WaitsUntil int64  // The uptime until which the process waits for what it lacks, or 0.
 	IdleSince  int64  // An uptime, or 0. For this process, see ownClaim.
 
+	Release *release `json:",omitempty"` // Nil from an older agent. For this process, see ownClaim.
+
 	reclaimed counts // The seats that were taken out of Licenses because they were idle.
 }
 
+// allClaims has that of this process, and then the others by slot.
 func (a *Agent) allClaims() []claim {
+	var slots []int
+	for number := range a.others {
+		slots = append(slots, number)
+	}
+	sort.Ints(slots)
 	all := []claim{a.ownClaim()}
-	for _, other := range a.others {
-		all = append(all, other.Claim)
+	for _, number := range slots {
+		all = append(all, a.others[number].Claim)
 	}
 	return all
 }

@@ -153,9 +153,11 @@ func (a *Agent) idleness() (isIdle bool, reclaimed counts) {
 	return a.idleSince != 0, a.claim.reclaimed
 }
 
-// ownClaim adds the idleness of this process, which outlasts its requests.
+// ownClaim adds the version and the idleness of this process, which outlast its requests.
 func (a *Agent) ownClaim() claim {
 	own := a.claim
+	version := a.release()
+	own.Release = &version
 	if own.Kind == claimRequested && own.WaitsUntil == 0 {
 		own.IdleSince = a.idleSince
 	}

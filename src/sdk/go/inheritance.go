@@ -129,7 +129,8 @@ func (a *Agent) inheritanceFailure() error {
 	return nil
 }
 
-func (a *Agent) inheritedLicenses() (all []inheritedLicense) {
+// providers are the jobs whose seats this process may use.
+func (a *Agent) providers() (jobs []*jobSeats) {
 	counted := map[string]bool{a.state.Instance: true}
 	for _, file := range a.seatFiles {
 		job := file.seats
@@ -137,6 +138,13 @@ func (a *Agent) inheritedLicenses() (all []inheritedLicense) {
 			continue
 		}
 		counted[job.response.Instance] = true
+		jobs = append(jobs, job)
+	}
+	return jobs
+}
+
+func (a *Agent) inheritedLicenses() (all []inheritedLicense) {
+	for _, job := range a.providers() {
 		for _, l := range job.response.Licenses {
 			if l.LeaseSeconds != 0 {
 				all = append(all, a.judgeInherited(job, l))

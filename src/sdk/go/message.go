@@ -127,6 +127,11 @@ func (a *Agent) payload(r *request) object {
 	if answerTypes[r.Type] == "authorized" {
 		p.optional("software_version", a.sharedRelease().Version)
 		a.addTerms(p)
+		if r.Type == "authorize" {
+			a.addReleases(p, r.Licenses)
+		} else {
+			a.addReleases(p, a.wanted())
+		}
 	}
 	switch r.Type {
 	case "report":

@@ -236,19 +236,6 @@ func (all terms) paidUntil(now int64) int64 {
 	return last
 }
 
-// release is what a product tells about its build.
-type release struct{ Version, Date string }
-
-func (a *Agent) release() release { return release{a.config.SoftwareVersion, a.config.ReleaseDate} }
-
-// sharedRelease is what the server is told. A second process with another version must not cost the first its licenses.
-func (a *Agent) sharedRelease() release {
-	if len(a.others) > 0 && a.state.Release != (release{}) {
-		return a.state.Release
-	}
-	return a.release()
-}
-
 func (p *policy) allows(r release) bool {
 	lacksDate := r.Date == "" && p.Attributes[releaseDateAttribute] == "required"
 	if p.MaintenanceUntil != "" && (lacksDate || r.Date > p.MaintenanceUntil) {

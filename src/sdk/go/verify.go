@@ -310,6 +310,12 @@ func (a *Agent) check(body []byte, r *request, hash string, withToken bool) (*an
 	return ans, err
 }
 
+// optionalFields are those that an older server ignores. It has no rule that needs them, or gets them in a request of
+// their own.
+var optionalFields = []string{
+	"software_version", "release_date", "releases", "host", "machine", "authorize", "known_addresses",
+}
+
 // learn takes what each verified answer tells. It returns a refusal as an error.
 // For other answers the caller saves, so that the account and the instance change together.
 func (a *Agent) learn(ans *answer) error {
@@ -327,10 +333,8 @@ func (a *Agent) learn(ans *answer) error {
 	}
 	a.learnCA(ans.CAUpdate)
 	for _, name := range ans.Ignored {
-		// An older server ignores these. It has no rule that needs them, or gets them in a request of their own.
-		isOptional := contains([]string{"software_version", "release_date", "host", "machine", "authorize", "known_addresses"}, name)
 		// No server reads all fields of a request from an instance that it has removed.
-		if !isOptional && ans.Code != "instance-unknown" {
+		if !contains(optionalFields, name) && ans.Code != "instance-unknown" {
 			a.config.Log.Printf("licraft: the server has ignored %q; it may need an update", name)
 		}
 	}
