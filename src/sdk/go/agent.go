@@ -57,6 +57,27 @@ type Config struct {
 	ServerWait time.Duration
 }
 
+func (c *Config) setDefaults() {
+	if c.Timeout <= 0 {
+		c.Timeout = 30 * time.Second
+	}
+	if c.ServerWait <= 0 {
+		c.ServerWait = duration(never)
+	}
+	if c.Clock == nil {
+		c.Clock = SystemClock
+	}
+	if c.Log == nil {
+		c.Log = log.Default()
+	}
+	if c.Boot == 0 {
+		c.Boot = SystemBoot()
+	}
+	if c.ProductType == "" {
+		c.ProductType = c.PID
+	}
+}
+
 // Codes of errors that the agent finds itself. All other codes come from the server.
 const (
 	CodeUnreachable  = "unreachable"  // No valid answer came in time.
@@ -104,41 +125,51 @@ func isPermanent(err error) bool { return err != nil && details(err).Code != Cod
 
 // Agent holds the licenses of one product. It is safe for concurrent use.
 type Agent struct {
-	config     Config
-	ca, root   anchors
-	connection *connection // Nil without a connection string.
-	spareURLs  []string    // From a string in the environment with another CA. They are tried last, and TLS tells whose they are.
-	proxy      proxyChoice
-	allSkipped error         // Why the environment has none for this product, or nil.
-	calling    chan struct{} // Held for a whole call that makes a request.
-	isCheckout bool
-	enforces   bool // Every license ends after its term and its grace period, whatever its policy.
+	config   Config // A checkout that moves changes some fields under mu: see moveTo.
+	root     anchors
+	proxy    proxyChoice
+	calling  chan struct{} // Held for a whole call that makes a request.
+	enforces bool          // Every license ends after its term and its grace period, whatever its policy.
 
-	mu        sync.Mutex // Guards the rest. It is released while a call waits for the network.
-	closed    bool
-	state     state
-	stored    []byte             // The state after the last write. A change that is taken back ends here.
-	proven    map[string]*proof  // The proofs that belong to stored.
-	servers   map[string]*server // By URL.
-	server    *server            // The winner of the last attempt.
-	kept      *line              // Its connection, or nil.
-	search    search
-	direct    directWay
-	outage    *outage // Nil if the last attempt of any process had a response.
-	seats     seats
-	queue     queue
-	jobToken  string // A job comes back with it if the server has forgotten it.
+	mu     sync.Mutex // Guards the rest. It is released while a call waits for the network.
+	closed bool
+	core
+	placement *placement // Nil unless it is a checkout without a token for jobs.
 	tasks     []*task
 	seatFiles []seatFile
+	offersTo  string // The goroutine whose later checkouts may use the seats, or empty.
+	idleSince int64  // The uptime since which the checkout is idle, or 0.
+
+	servers      map[string]*server // By URL.
+	server       *server            // The winner of the last attempt.
+	kept         *line              // Its connection, or nil.
+	direct       directWay
+	responseTime time.Duration // How long the last response took, without the time for which it was held.
+	quietUntil   int64         // The server has asked for a pause until this uptime.
+}
+
+// core is the part of an Agent that belongs to its state. A checkout that moves gets another one.
+type core struct {
+	role
+	ca          anchors
+	connection  *connection // Nil without a connection string.
+	allSkipped  error       // Why the environment has none for this product, or nil.
+	givenURLs   []string    // Those of the Config, in their usual spelling.
+	offeredURLs []string    // See connection.Offered.
+	spareURLs   []string    // From a string in the environment with another CA. They are tried last, and TLS tells whose they are.
+
+	state    state
+	stored   []byte            // The state after the last write. A change that is taken back ends here.
+	proven   map[string]*proof // The proofs that belong to stored.
+	search   search
+	outage   *outage // Nil if the last attempt of any process had a response.
+	seats    seats
+	queue    queue
+	jobToken string // A job comes back with it if the server has forgotten it.
 	sharing
 	names
 
-	givenURLs    []string      // Those of the Config, in their usual spelling.
-	offeredURLs  []string      // See connection.Offered.
-	responseTime time.Duration // How long the last response took, without the time for which it was held.
-
 	claim           claim
-	idleSince       int64  // The uptime since which the checkout is idle, or 0.
 	freed           counts // What this process has last given up because it was freed, not because it was idle.
 	claimsMayDiffer bool   // The request of the product may not be the claim of this process alone.
 	requestLessAt   int64  // An uptime: see requestLessEvery.
@@ -148,16 +179,22 @@ type Agent struct {
 	renews     bool  // The running call changes no wish of the product, so it goes on without the disk.
 	storedTime int64 // The time of the agent at the last write.
 
-	uptime     int64 // The last reading of the time since boot. All such times are milliseconds.
-	storeAt    int64 // The uptime at which the time must be stored again.
-	remindAt   int64 // The uptime at which Maintain tells of a failure again.
-	quietUntil int64 // The server has asked for a pause until this uptime.
+	uptime   int64 // The last reading of the time since boot. All such times are milliseconds.
+	storeAt  int64 // The uptime at which the time must be stored again.
+	remindAt int64 // The uptime at which Maintain tells of a failure again.
+}
+
+// locked runs read with Agent.mu.
+func locked[T any](a *Agent, read func() T) T {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return read()
 }
 
 // Open reads the state, or creates it. It sends nothing.
-func Open(config Config) (*Agent, error) { return newAgent(config, false) }
+func Open(config Config) (*Agent, error) { return newAgent(config, role{}) }
 
-func newAgent(config Config, isCheckout bool) (*Agent, error) {
+func newAgent(config Config, purpose role) (*Agent, error) {
 	if config.Ephemeral {
 		config.SN = "job" // The server gives each job its own.
 	}
@@ -181,31 +218,16 @@ func newAgent(config Config, isCheckout bool) (*Agent, error) {
 	if _, err := time.Parse("2006-01-02", config.ReleaseDate); err != nil && config.ReleaseDate != "" {
 		return nil, fail(CodeInvalid, "Config.ReleaseDate %q is no date; write YYYY-MM-DD", config.ReleaseDate)
 	}
-	if config.Timeout <= 0 {
-		config.Timeout = 30 * time.Second
-	}
-	if config.ServerWait <= 0 {
-		config.ServerWait = duration(never)
-	}
-	if config.Clock == nil {
-		config.Clock = SystemClock
-	}
-	if config.Log == nil {
-		config.Log = log.Default()
-	}
-	if config.Boot == 0 {
-		config.Boot = SystemBoot()
-	}
-	if config.ProductType == "" {
-		config.ProductType = config.PID
-	}
+	config.setDefaults()
 	a := &Agent{config: config, root: root, calling: make(chan struct{}, 1), seatFiles: seatFilesOfEnvironment()}
-	a.isCheckout = isCheckout
-	a.enforces = isCheckout && !config.NoEnforce
-	if err := a.findNames(isCheckout); err != nil {
+	if a.role = purpose; a.isCheckout {
+		a.seatFiles = append(a.seatFiles, enclosingCheckouts()...)
+	}
+	a.enforces = a.isCheckout && !config.NoEnforce
+	if err := a.findNames(); err != nil {
 		return nil, err
 	}
-	if err := a.connect(isCheckout); err != nil {
+	if err := a.connect(a.isCheckout); err != nil {
 		return nil, err
 	}
 	_, uptime, err := config.Clock()
@@ -235,6 +257,9 @@ func (a *Agent) Close() error {
 			a.saveWithoutWaiting()
 		}
 		a.leave()
+		if p := a.placement; p != nil {
+			p.unlock(&p.place)
+		}
 		a.closed, a.seats, a.seatFiles = true, seats{}, nil
 		if writes && a.failure != nil {
 			return fail(CodeStorage, "the agent is closed, but not cleanly: %w", a.failure)

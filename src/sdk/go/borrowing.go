@@ -39,7 +39,7 @@ func (s *Seat) Borrow(ctx context.Context, days int) error {
 	if err := s.requireServer(ctx, "nothing was borrowed"); err != nil {
 		return err
 	}
-	if err := s.agent.Borrow(ctx, days, s.licenses.union(s.borrowed())); err != nil {
+	if err := s.requestBorrowing(ctx, days); err != nil {
 		return err
 	}
 	for _, denial := range s.Status().Refused {
@@ -50,8 +50,15 @@ func (s *Seat) Borrow(ctx context.Context, days int) error {
 	return nil
 }
 
+func (s *Seat) requestBorrowing(ctx context.Context, days int) error {
+	if err := s.agent.prepareToBorrow(ctx); err != nil {
+		return err
+	}
+	return s.agent.Borrow(ctx, days, s.licenses.union(s.borrowed()))
+}
+
 func (s *Seat) usesJobSeats() bool {
-	return s.agent.config.Ephemeral || s.agent.inheritsAny(s.licenses)
+	return locked(s.agent, s.agent.isBatchJob) || s.agent.inheritsAny(s.licenses)
 }
 
 // requireServer fails soon unless a server responds. A request that has failed stays open, and the agent would carry it
@@ -69,6 +76,10 @@ func (s *Seat) requireServer(ctx context.Context, unchanged string) error {
 // endBorrowing returns all borrowed licenses, and keeps those of the checkout in use. The result has their tags.
 func (s *Seat) endBorrowing(ctx context.Context) (string, error) {
 	a := s.agent
+	if locked(a, a.isBorrowedElsewhere) {
+		const why = "another run of the product is using it; return it there, or close that run first"
+		return "", fail(CodeInvalid, "%s stays borrowed: %s", strings.Join(s.licenses.sortedTags(), ", "), why)
+	}
 	borrowed := a.borrowedAtServer()
 	if len(borrowed) == 0 {
 		return "", nil
@@ -101,11 +112,13 @@ func (a *Agent) requestAtServer(ctx context.Context, licenses counts, endsBorrow
 // borrowedAtServer has a count of 1 for each borrowed license, even if the product has stopped using it: the server may
 // not have got its return.
 func (a *Agent) borrowedAtServer() counts {
-	status := a.Status()
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.refresh()
 	borrowed := counts{}
-	for tag, license := range status.Licenses {
-		if license.BorrowedUntil.After(status.Now) {
-			borrowed[tag] = 1
+	for _, l := range a.state.Grant.Licenses {
+		if l.BorrowedUntil > a.now() {
+			borrowed[l.Tag] = 1
 		}
 	}
 	return borrowed
@@ -153,7 +166,7 @@ func (s *Seat) borrowIfPossible(ctx context.Context, days int) {
 	case s.Status().Pending:
 		s.tell(borrowVariable + " is ignored, because no server responds")
 	default:
-		if err := s.agent.Borrow(ctx, days, s.licenses.union(s.borrowed())); err != nil {
+		if err := s.requestBorrowing(ctx, days); err != nil {
 			s.tell("borrowing has failed: " + err.Error())
 			return
 		}

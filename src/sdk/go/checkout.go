@@ -3,6 +3,7 @@ package licraft
 import (
 	"context"
 	"errors"
+	"path/filepath"
 	"sync"
 	"time"
 )
@@ -37,6 +38,9 @@ type Seat struct {
 // server, and logs within 2 seconds if no server can be reached. See also Config.ServerWait. The product runs as a job
 // if the token is for jobs.
 //
+// If a license is counted by run, each Checkout holds its own seats. Only one that starts in the goroutine of an open
+// Checkout is nested in it, and uses its seats.
+//
 // ctx only cancels this call: the licenses are held until Close. If a license is denied, the Error has the code and the
 // cause of the denial, and the other licenses are released. The licenses end after their term and its grace period.
 // During the grace period, Config.Log gets the date. If LICRAFT_BORROW is set, it
@@ -49,11 +53,11 @@ func Checkout(ctx context.Context, config Config, licenses map[string]int64, lim
 	if err != nil {
 		return nil, err
 	}
-	agent, err := openForCheckout(config)
+	agent, err := openForCheckout(config, counts{}.union(licenses))
 	if err != nil {
 		return nil, err
 	}
-	seat := &Seat{agent: agent, licenses: counts{}.union(licenses), told: map[string]bool{}, hasStopped: make(chan struct{})}
+	seat := &Seat{agent: agent, licenses: agent.runLicenses, told: map[string]bool{}, hasStopped: make(chan struct{})}
 	seat.failure = make(chan error, 1)
 	seat.limit = limit
 	seat.comebacks = make(chan comeback)
@@ -70,6 +74,7 @@ func Checkout(ctx context.Context, config Config, licenses map[string]int64, lim
 		return nil, err
 	}
 	seat.tellGrace()
+	agent.offerSeats()
 	// While the wrapper lives, it requests its lost seats again, and must not compete with its own job.
 	outerJobs := agent.outerJobs()
 	hasInherited := agent.inheritsAny(licenses)
@@ -80,10 +85,10 @@ func Checkout(ctx context.Context, config Config, licenses map[string]int64, lim
 	return seat, nil
 }
 
-func openForCheckout(config Config) (*Agent, error) {
+func openForCheckout(config Config, licenses counts) (*Agent, error) {
 	hasFolder := config.Folder != ""
 	if !hasFolder && !config.Ephemeral {
-		// A job needs no home directory. Any other product gets this error from newAgent.
+		// A job or run needs no home directory. Any other product gets this error from newAgent.
 		config.Folder, _ = config.defaultFolder()
 	}
 	found, err := config.givenConnection()
@@ -92,11 +97,21 @@ func openForCheckout(config Config) (*Agent, error) {
 	}
 	if found.own != nil {
 		config.Ephemeral = config.Ephemeral || found.own.isForJobs
-	} else if !hasFolder && (config.Folder == "" || !hasState(config.Folder)) {
+	} else if !hasFolder && !hasStateOrBorrower(config.Folder) {
 		// Inside `licraft agent run`, it uses the seats of that job, and leaves no directory behind.
 		config.Ephemeral = true
 	}
-	return newAgent(config, true)
+	if config.Ephemeral || len(licenses) == 0 {
+		return newAgent(config, role{isCheckout: true, runLicenses: licenses})
+	}
+	if config.Folder != "" {
+		// A run may first need the directory after the product has changed its working directory.
+		if config.Folder, err = filepath.Abs(config.Folder); err != nil {
+			return nil, fail(CodeInvalid, "cannot find the state directory: %w; set Config.Folder to an absolute path", err)
+		}
+	}
+	config.setDefaults()
+	return (&placement{config: config, licenses: licenses, hasToken: found.own != nil}).open()
 }
 
 // Held is false while a license is lost, reclaimed or freed, and after Close. The Seat, or `licraft agent run`, waits
@@ -169,34 +184,29 @@ func (s *Seat) Close() error {
 	s.closing.Do(func() {
 		s.stopRenewing()
 		<-s.hasStopped
+		s.agent.withdrawOffer()
 		s.closeResult = s.releaseAndClose(releaseTimeout)
 	})
 	return s.closeResult
 }
 
-// borrowed licenses must work offline, and outlast the checkout.
+// borrowed licenses must work offline, and outlast the checkout. Those of an enclosing checkout are not among them.
 func (s *Seat) borrowed() counts {
-	status := s.Status()
-	return status.counts().filter(func(tag string) bool { return !status.Licenses[tag].BorrowedUntil.IsZero() })
+	usable := s.Status().counts()
+	return usable.filter(locked(s.agent, s.agent.borrowed).has)
 }
 
 // acquire waits up to limit, but only up to serverWait for a silent server.
 func (s *Seat) acquire(ctx context.Context, limit, serverWait time.Duration) error {
 	a := s.agent
-	if s.borrowed().covers(s.licenses) {
-		return a.change(func() error {
-			a.claim = claim{Kind: claimRequested, Licenses: s.licenses}
-			a.describe()
-			return nil
-		})
-	}
 	ctx = withTimeLimit(ctx, limit, serverWait)
 	stopWatching := s.watchOutage()
 	defer stopWatching()
 	begun := time.Now()
 	left := func() time.Duration { return limit - time.Since(begun) }
 	isUnknown := false
-	for pause := second; ; pause = least(2*pause, 10*second) {
+	pause := second
+	for !s.borrowed().covers(s.licenses) {
 		wasRegistered := s.Status().Instance != ""
 		err := s.register(ctx, isUnknown)
 		if request := s.licenses.union(s.borrowed()); err == nil && limit > 0 {
@@ -204,16 +214,21 @@ func (s *Seat) acquire(ctx context.Context, limit, serverWait time.Duration) err
 		} else if err == nil {
 			err = a.Request(ctx, request)
 		}
-		wasRemoved := wasRegistered && s.Status().Instance == "" && a.tokenOrDefault("") != ""
-		isTemporary := !isPermanent(err) || a.config.Ephemeral && details(err).Code == "token-exhausted"
+		hasMoved, err := s.relocate(ctx, err)
+		canRegister := locked(a, a.canRegister)
+		wasRemoved := wasRegistered && s.Status().Instance == "" && canRegister
+		isTemporary := !isPermanent(err) || locked(a, a.isBatchJob) && details(err).Code == "token-exhausted"
 		switch {
 		case ctx.Err() != nil:
 			return fail(CodeUnreachable, "the checkout has ended: %w", ctx.Err())
-		case err == nil || isTemporary && s.Held():
+		case hasMoved:
+			isUnknown = false
+			continue
+		case err == nil || isTemporary && s.Held() && !locked(a, a.mustBecomeRun):
 			return s.verdict()
 		case wasRemoved:
 			continue
-		case isUnknownProduct(err) && a.tokenOrDefault("") != "" && !isUnknown:
+		case isUnknownProduct(err) && canRegister && !isUnknown:
 			isUnknown = true
 			continue
 		case !isTemporary || limit <= 0 || left() <= 0:
@@ -222,8 +237,16 @@ func (s *Seat) acquire(ctx context.Context, limit, serverWait time.Duration) err
 		if err := a.sleepWhilePatient(ctx, least(pause/2+upTo(pause/2), left().Milliseconds())); err != nil {
 			return err
 		}
+		pause = least(2*pause, 10*second)
 	}
+	return a.change(func() error {
+		a.claim = claim{Kind: claimRequested, Licenses: s.licenses}
+		a.describe()
+		return nil
+	})
 }
+
+func (a *Agent) canRegister() bool { return a.tokenOrDefault("") != "" || a.parent != nil }
 
 // isUnknownProduct tells whether the server does not know the product by its ID and key, as after it was set up anew.
 func isUnknownProduct(err error) bool {
@@ -237,14 +260,19 @@ func (s *Seat) register(ctx context.Context, isUnknown bool) error {
 	if !isUnknown && (s.Status().Instance != "" || s.Held()) {
 		return nil
 	}
+	a.mu.Lock()
 	token := a.tokenOrDefault("")
-	if token == "" && a.allSkipped != nil {
-		return a.allSkipped
+	canRegister := a.canRegister()
+	skipped := a.allSkipped
+	isJob := a.config.Ephemeral
+	a.mu.Unlock()
+	if !canRegister && skipped != nil {
+		return skipped
 	}
-	if token == "" {
+	if !canRegister {
 		return errUnconnected
 	}
-	if a.config.Ephemeral {
+	if isJob {
 		return a.prepareRegistration(ctx, token)
 	}
 	return a.submit(ctx, &request{Type: "register", Token: token}, func() bool { return a.state.Instance != "" && !isUnknown })
@@ -358,7 +386,7 @@ func (s *Seat) giveBack(ctx context.Context) error {
 		return s.agent.Deregister(ctx)
 	case s.Status().Instance == "" || s.borrowed().covers(s.licenses):
 		return nil
-	case s.agent.config.Ephemeral:
+	case locked(s.agent, s.agent.isTransient):
 		return s.agent.Deregister(ctx)
 	}
 	return s.agent.returnAll(ctx)

@@ -117,7 +117,9 @@ func (c *Config) storedState() (stored state) {
 // A string with a known CA adds its addresses to the stored ones, or offers them if none of them is known.
 func (a *Agent) chooseConnection(needsServer bool) (*connection, error) {
 	var stored state
-	if !a.config.Ephemeral {
+	if a.parent != nil {
+		stored = *a.parent
+	} else if !a.config.Ephemeral {
 		stored = a.config.storedState()
 	}
 	isRegistered := !a.config.namesServer() && (stored.Instance != "" || stored.Usage.NextReport != 0)

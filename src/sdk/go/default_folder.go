@@ -15,13 +15,15 @@ import (
 // maxFileName is the length to which a name is cut, so that two fit into one file name.
 const maxFileName = 64
 
+var errNoHome = fail(CodeInvalid, "the default state directory: this user has no home directory; set Config.Folder")
+
 var unsafeLetter = regexp.MustCompile(`[^-\w.]`)
 
 // defaultFolder is for this product, user and host. Many hosts can share a home directory, but they cannot share seats.
 func (c *Config) defaultFolder() (string, error) {
 	home := stateHome()
 	if !filepath.IsAbs(home) {
-		return "", fail(CodeInvalid, "the default state directory: this user has no home directory; set Config.Folder")
+		return "", errNoHome
 	}
 	roots, err := c.roots()
 	if err != nil {

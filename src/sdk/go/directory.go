@@ -26,6 +26,14 @@ const (
 
 func (a *Agent) path(name string) string { return filepath.Join(a.config.Folder, name) }
 
+func makeDirectory(path string) error {
+	if err := os.MkdirAll(path, 0o700); err != nil {
+		return fail(CodeStorage, "cannot make the folder: %w; choose one that the product can write", err)
+	}
+	makePrivate(path)
+	return nil
+}
+
 // tryLock returns nil if another agent has the lock. A process that cannot write never keeps out one that can.
 func (a *Agent) tryLock(name string, mode lockMode) (*os.File, error) {
 	lock, err := lockFile(a.path(name), mode)

@@ -18,15 +18,16 @@ type exported struct {
 
 // ExportRegister is Register by file. An administrator answers the bytes, and Import takes the answer.
 func (a *Agent) ExportRegister(ctx context.Context, token string) ([]byte, error) {
-	if a.allSkipped != nil && pasted(token) == "" {
-		return nil, a.allSkipped
+	if skipped := locked(a, func() error { return a.allSkipped }); skipped != nil && pasted(token) == "" {
+		return nil, skipped
 	}
-	return a.export(ctx, &request{Type: "register", Token: a.tokenOrDefault(token)})
+	token = locked(a, func() string { return a.tokenOrDefault(token) })
+	return a.export(ctx, &request{Type: "register", Token: token})
 }
 
 // ExportBorrow is Borrow by file. What it gives back ends at once.
 func (a *Agent) ExportBorrow(ctx context.Context, days int, licenses map[string]int64) ([]byte, error) {
-	return a.export(ctx, a.authorize(licenses, &days))
+	return a.export(ctx, locked(a, func() *request { return a.authorize(licenses, &days) }))
 }
 
 // ExportRenewID asks by file for a new ID certificate. Use it from Status.RenewID on.

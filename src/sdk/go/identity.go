@@ -24,7 +24,7 @@ type names struct {
 	machine     string // See describeMachine. Only its hash is sent.
 }
 
-func (a *Agent) findNames(isCheckout bool) error {
+func (a *Agent) findNames() error {
 	c := &a.config
 	for _, word := range strings.Split(os.Getenv(privateVariable), ",") {
 		switch strings.ToLower(strings.TrimSpace(word)) {
@@ -37,12 +37,12 @@ func (a *Agent) findNames(isCheckout bool) error {
 			return fail(CodeInvalid, "%s: %q is unknown; set it to user, host or user,host", privateVariable, word)
 		}
 	}
-	if (isCheckout || c.Ephemeral) && c.User == "" && !c.NoLoginName {
+	if (a.isCheckout || c.Ephemeral) && c.User == "" && !c.NoLoginName {
 		a.login = loginName()
 	}
 	a.choosesUser = a.login != "" || c.User != "" || c.NoLoginName
-	a.sendsHost = isCheckout && !c.Ephemeral
-	if isCheckout && c.HostName == "" && !c.NoHostName {
+	a.sendsHost = a.isCheckout && !c.Ephemeral
+	if a.isCheckout && c.HostName == "" && !c.NoHostName {
 		if host, err := os.Hostname(); err != nil {
 			c.Log.Printf("licraft: cannot find the name of this machine: %v", err)
 		} else if isName(host) {

@@ -16,9 +16,10 @@ import (
 
 const seatsVariable = "LICRAFT_SEATS"
 
-// seatFile is one file of LICRAFT_SEATS, as it was last read.
+// seatFile is one file of LICRAFT_SEATS, or an enclosing checkout, as it was last read.
 type seatFile struct {
 	path          string
+	checkout      *Agent // Nil for a file.
 	content, root []byte // What was verified, and the pinned root at that time.
 	seats         *jobSeats
 	failure       error
@@ -27,25 +28,32 @@ type seatFile struct {
 
 // jobSeats is the content of such a file. Only the response is signed.
 type jobSeats struct {
-	Answer json.RawMessage
-	Chain  [][]byte
-	Seats  []struct {
-		Tag   string
-		Count int64
-	}
+	Answer     json.RawMessage
+	Chain      [][]byte
+	Seats      []heldSeats
 	Boot       uint64
 	LeaseStart int64 `json:"lease_start"` // An uptime.
 	Time       int64 // The time of the server at LeaseStart.
 
 	// Older wrappers write neither of these.
 	Keeper   *keeper
-	Identity *struct {
-		User, Label string
-		Tokens      []string // Hashes.
-	}
+	Identity *jobIdentity
 
 	response *answer
+	isLive   bool // An enclosing checkout has just found that it holds Seats.
 }
+
+type heldSeats struct {
+	Tag   string
+	Count int64
+}
+
+type jobIdentity struct {
+	User, Label string
+	Tokens      []string // See seatsTokenHash.
+}
+
+func seatsTokenHash(token string) string { return digest([]byte("seats:" + token)) }
 
 // inheritedLicense is a seat of the job.
 type inheritedLicense struct {
@@ -69,6 +77,10 @@ func seatFilesOfEnvironment() (files []seatFile) {
 func (a *Agent) inherit() {
 	for i := range a.seatFiles {
 		file := &a.seatFiles[i]
+		if file.checkout != nil {
+			a.inheritFromCheckout(file)
+			continue
+		}
 		content, err := readFile(file.path)
 		switch {
 		case errors.Is(err, os.ErrNotExist):
@@ -89,22 +101,29 @@ func (a *Agent) inherit() {
 	}
 }
 
-func (a *Agent) verifySeats(content []byte) (_ *jobSeats, err error) {
+func (a *Agent) verifySeats(content []byte) (*jobSeats, error) {
 	job := &jobSeats{}
 	if err := json.Unmarshal(content, job); err != nil {
 		return nil, err
 	}
-	anyAccount := trust{Root: a.state.Root, Chain: job.Chain}
-	if job.response, err = anyAccount.authenticate(job.Answer, a.root); err != nil {
+	if err := a.authenticateSeats(job); err != nil {
 		return nil, err
-	}
-	if job.response.Type != "authorized" {
-		return nil, errors.New("it has the wrong type")
 	}
 	if job.LeaseStart < 0 || job.Time > forever {
 		return nil, errors.New("its times are out of range")
 	}
 	return job, nil
+}
+
+func (a *Agent) authenticateSeats(job *jobSeats) (err error) {
+	anyAccount := trust{Root: a.state.Root, Chain: job.Chain}
+	if job.response, err = anyAccount.authenticate(job.Answer, a.root); err != nil {
+		return err
+	}
+	if job.response.Type != "authorized" {
+		return errors.New("it has the wrong type")
+	}
+	return nil
 }
 
 // timeOf estimates the time of the job's server.
@@ -146,7 +165,7 @@ func (a *Agent) providers() (jobs []*jobSeats) {
 func (a *Agent) inheritedLicenses() (all []inheritedLicense) {
 	for _, job := range a.providers() {
 		for _, l := range job.response.Licenses {
-			if l.LeaseSeconds != 0 {
+			if l.LeaseSeconds != 0 || job.isLive && l.BorrowedUntil != 0 {
 				all = append(all, a.judgeInherited(job, l))
 			}
 		}
@@ -163,7 +182,7 @@ func (a *Agent) hasIdentityOf(job *jobSeats) bool {
 	token := a.tokenOrDefault(a.jobToken)
 	hasToken := token == ""
 	for _, hash := range job.Identity.Tokens {
-		hasToken = hasToken || hash == digest([]byte("seats:"+token))
+		hasToken = hasToken || hash == seatsTokenHash(token)
 	}
 	hasUser := a.config.User == "" || strings.EqualFold(a.config.User, job.Identity.User)
 	return hasToken && hasUser && (a.config.Label == "" || a.config.Label == job.Identity.Label)
@@ -206,7 +225,7 @@ func (a *Agent) judgeInherited(job *jobSeats, l granted) inheritedLicense {
 
 func (a *Agent) heldByJob(job *jobSeats, l granted) (int64, Reason) {
 	age := a.uptime - job.LeaseStart
-	if job.Boot != a.config.Boot || age < 0 || age >= l.LeaseSeconds*second {
+	if hasEnded := job.Boot != a.config.Boot || age < 0 || age >= l.LeaseSeconds*second; hasEnded && !job.isLive {
 		return 0, ReasonLeaseEnded
 	}
 	for _, seat := range job.Seats {

@@ -11,15 +11,20 @@ import (
 // carriedNumber is the number under which the server executes a request that a registration carries.
 const carriedNumber = 1
 
-// prepareRegistration makes a job register with its next request.
+// prepareRegistration makes a job register with its next request. The run of a registered product needs no token.
 func (a *Agent) prepareRegistration(ctx context.Context, token string) error {
 	return a.exclusively(ctx, func() error {
 		r := &request{Type: "register", Token: token}
+		if a.parent != nil {
+			r = &request{Type: "register", isRunOf: true}
+		}
 		if err := r.validate(); err != nil || a.state.Instance != "" || a.state.Registering != nil {
 			return err
 		}
-		a.restoreCA()
-		a.state.Registering, a.jobToken = r, token
+		if !r.isRunOf {
+			a.restoreCA()
+		}
+		a.state.Registering, a.jobToken = r, r.Token
 		return nil
 	})
 }

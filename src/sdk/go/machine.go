@@ -14,6 +14,11 @@ import (
 // defaultSNBytes is the length of a random serial number, which is stored in hexadecimal digits.
 const defaultSNBytes = 8
 
+func defaultSN() (string, error) {
+	serial, err := random(defaultSNBytes)
+	return hex.EncodeToString(serial), err
+}
+
 // describeMachine returns the ID and the name of the machine on two lines, or nothing. Clones of a disk image have the
 // same ID, but different names.
 func describeMachine(hidesHost bool) string {

@@ -92,7 +92,10 @@ func (a *Agent) encode(r *request, key ed25519.PrivateKey) (body []byte, hash st
 		payload["csr"] = csr
 		if r.Type == "register" && r.NewKey != nil {
 			key = r.NewKey
-			payload["former_key"] = object{"jwk": jwk(s.Key), "signature": base64url.EncodeToString(ed25519.Sign(s.Key, csr))}
+			payload["former_key"] = keyProof(s.Key, csr)
+		}
+		if r.Type == "register" && a.registersAsRunOf() {
+			payload["run_of"] = object{"instance": a.parent.Instance, "key": keyProof(a.parent.Key, csr)}
 		}
 	}
 	header := object{"alg": "EdDSA", "typ": "licraft-request+jws", "jwk": jwk(key)}
@@ -132,6 +135,10 @@ func (a *Agent) payload(r *request) object {
 		} else {
 			a.addReleases(p, a.wanted())
 		}
+		a.addRunLicenses(p)
+		if a.isAlone {
+			p["alone"] = true
+		}
 	}
 	switch r.Type {
 	case "report":
@@ -139,8 +146,11 @@ func (a *Agent) payload(r *request) object {
 	case "register":
 		p["software_version"] = a.sharedRelease().Version
 		if c.Ephemeral {
-			p["token"], p["ephemeral"], p["must_understand"] = a.jobToken, true, []string{"ephemeral"}
-			p["known_addresses"] = a.givenAddresses()
+			p["ephemeral"], p["must_understand"] = true, []string{"ephemeral"}
+			a.addRunLicenses(p)
+			if !a.registersAsRunOf() {
+				p["token"], p["known_addresses"] = a.jobToken, a.givenAddresses()
+			}
 		} else if r.Token == "" {
 			p["certificate"] = s.Certificate
 		}
@@ -217,6 +227,7 @@ type answer struct {
 	Instance, Link string
 	Repeated       bool
 	Place          int64
+	ByRun          []string `json:"by_run"`
 	Certificate    []byte
 	SeatKey        string `json:"seat_key"`
 	Acknowledged   []int64
@@ -275,7 +286,7 @@ func understood(name string) bool {
 		"ignored", "instance", "number", "repeated", "account", "virtual_account", "export_controlled", "certificate",
 		"status", "licenses", "authorized", "next_contact", "expires", "enforce_from", "refused", "link", "seat_key",
 		"code", "title", "detail", "acknowledged", "waiting", "next_report", "meters", "place", "tls_ca",
-		"addresses", "generation", "cluster":
+		"addresses", "generation", "cluster", "by_run":
 		return true
 	}
 	return false

@@ -32,9 +32,6 @@ func (a *Agent) Measure(tag string, amount int64) error { return a.MeasureDuring
 
 // MeasureDuring is Measure for a use of this length that ends now. It counts in the period in which it began.
 func (a *Agent) MeasureDuring(tag string, amount int64, length time.Duration) error {
-	if a.config.Ephemeral {
-		return fail(CodeInvalid, "a job cannot measure: it has no folder for the records")
-	}
 	if length < 0 {
 		return fail(CodeInvalid, "the length of the use is negative; use 0 or more")
 	}
@@ -42,6 +39,9 @@ func (a *Agent) MeasureDuring(tag string, amount int64, length time.Duration) er
 		return err
 	}
 	add := func() error {
+		if a.config.Ephemeral {
+			return fail(CodeInvalid, "a job or run cannot measure: it has no directory for the records; open an agent for them")
+		}
 		u, now := &a.state.Usage, a.now()
 		u.Sequence++
 		u.Records = append(u.Records, record{u.Sequence, tag, amount, most(0, now-length.Milliseconds()), now})

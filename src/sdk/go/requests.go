@@ -20,12 +20,19 @@ var errUnregistered = fail(CodeUnregistered, "the product is not registered; reg
 // Register registers the product with a token from the operator, or with that of the connection string if token is empty.
 // Give borrowed licenses back first.
 func (a *Agent) Register(ctx context.Context, token string) error {
-	r := &request{Type: "register", Token: a.tokenOrDefault(token)}
-	if a.allSkipped != nil && (r.Token == "" || len(a.config.URLs) == 0) {
-		return a.allSkipped
-	}
-	if r.Token == "" && len(a.config.URLs) == 0 {
-		return errUnconnected
+	r := &request{Type: "register"}
+	err := a.change(func() error {
+		r.Token = a.tokenOrDefault(token)
+		if a.allSkipped != nil && (r.Token == "" || len(a.config.URLs) == 0) {
+			return a.allSkipped
+		}
+		if r.Token == "" && len(a.config.URLs) == 0 {
+			return errUnconnected
+		}
+		return nil
+	})
+	if err != nil {
+		return err
 	}
 	return a.submit(ctx, r, func() bool {
 		open := a.state.pending()
@@ -72,7 +79,7 @@ func (a *Agent) request(ctx context.Context, licenses counts, waitsUntil int64) 
 // Borrow is Request for use without a network. With 0 days, it only gives licenses back.
 // It also borrows what the other processes have requested, and fails if it would give back what they use.
 func (a *Agent) Borrow(ctx context.Context, days int, licenses map[string]int64) error {
-	r := a.authorize(licenses, &days)
+	r := locked(a, func() *request { return a.authorize(licenses, &days) })
 	if err := r.validate(); err != nil {
 		return err
 	}
@@ -116,7 +123,7 @@ func (a *Agent) authorize(licenses map[string]int64, days *int) *request {
 
 func (r *request) validate() error {
 	switch {
-	case r.Type == "register" && (r.Token == "" || len(r.Token) > maxToken):
+	case r.Type == "register" && !r.isRunOf && (r.Token == "" || len(r.Token) > maxToken):
 		return fail(CodeInvalid, "the token is empty or too long; copy it again")
 	case len(r.Licenses) > maxLicenses:
 		return fail(CodeInvalid, "the request has too many licenses; ask for at most %d", maxLicenses)
@@ -302,10 +309,10 @@ func (a *Agent) finish(ctx context.Context) error {
 		}
 		switch e := details(err); {
 		case err == nil:
-			restored = restored || r.Type == "register" && r.Token == ""
+			restored = restored || r.comesBack()
 			a.accept(r, ans)
 			a.acceptCarried(ans)
-		case r.Type == "register" && (e.Signed || e.Code == "token-unknown" && r.Token != ""):
+		case r.Type == "register" && (e.Signed || e.Code == "token-unknown" && r.Token != "" || r.isRunOf && e.status != 0):
 			return a.refuse(r, err)
 		case e.Code == "wrong-key":
 			s.TokenHash = ""
@@ -382,6 +389,9 @@ func (a *Agent) accept(r *request, ans *answer) {
 			s.AskAgain = !s.hasWanted() // After a restore, the server can have other counts.
 		}
 		a.placed(ans)
+		if s.learnRunTags(r.Licenses, ans.ByRun); a.mustBecomeRun() {
+			a.endWait(nil) // It will queue again as a run, for all of its licenses together.
+		}
 		if ans.Link != "" {
 			s.Link = ans.Link
 		}
@@ -406,7 +416,7 @@ func (s *state) hasWanted() bool {
 func (a *Agent) registered(r *request, ans *answer) {
 	s, open := &a.state, a.state.Open
 	switch {
-	case r.Token == "":
+	case r.comesBack():
 		// The server was restored. The product keeps its licenses while it asks again.
 		if open.Type == "renew-authorization" {
 			open = &request{Type: "authorize", wish: s.Wanted}

@@ -147,7 +147,7 @@ func (r route) fallBack(ctx context.Context, address string, isPublic bool, dire
 	var staysDirect, outwaitsProxy bool
 	r.locked(func() {
 		staysDirect = a.direct.isPromising(r.server.url, a.urls())
-		outwaitsProxy = a.hasReachedServer() || a.config.Ephemeral
+		outwaitsProxy = a.hasReachedServer() || a.isBatchJob()
 	})
 	if staysDirect {
 		return nil, direct

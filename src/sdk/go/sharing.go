@@ -56,10 +56,9 @@ type leasesFile struct {
 
 // openDirectory fails only if there is no state to go on with.
 func (a *Agent) openDirectory() error {
-	if err := os.MkdirAll(a.config.Folder, 0o700); err != nil {
-		return fail(CodeStorage, "cannot make the folder: %w; choose one that the product can write", err)
+	if err := makeDirectory(a.config.Folder); err != nil {
+		return err
 	}
-	makePrivate(a.config.Folder)
 	patience := mutexPatience
 	if _, err := os.Stat(a.statePath()); errors.Is(err, os.ErrNotExist) {
 		patience = firstStatePatience

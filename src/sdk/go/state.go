@@ -3,7 +3,6 @@ package licraft
 import (
 	"bytes"
 	"crypto/ed25519"
-	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -33,6 +32,8 @@ type state struct {
 	NeverHadHost bool `json:",omitempty"`
 	// The serial number is a setting. Older agents have not recorded this.
 	HasOwnSN bool `json:",omitempty"`
+	// The licenses that were counted by run when the product last requested them.
+	RunTags []string `json:",omitempty"`
 }
 
 // registration is all that ends with the instance.
@@ -81,7 +82,11 @@ type request struct {
 
 	carried    *request // Of one attempt of a job's registration: the request for licenses that it carries.
 	hasCarried bool     // Of an open registration: some attempt has carried one.
+	isRunOf    bool     // The first registration of a run, with the key of its product instead of a token.
 }
+
+// comesBack tells whether r registers a product that the server has forgotten.
+func (r *request) comesBack() bool { return r.Type == "register" && r.Token == "" && !r.isRunOf }
 
 // pending returns the request that must be answered next, or nil.
 func (s *state) pending() *request {
@@ -107,11 +112,12 @@ func (a *Agent) statePath() string { return a.path(stateFile) }
 func (a *Agent) openState() (err error) {
 	a.state = state{Version: stateVersion, UDI: Device{PID: a.config.PID, SN: a.config.SN}, NeverHadHost: true}
 	if a.config.SN == "" {
-		serial, err := random(defaultSNBytes)
-		if err != nil {
+		if a.state.UDI.SN, err = defaultSN(); err != nil {
 			return err
 		}
-		a.state.UDI.SN = hex.EncodeToString(serial)
+	}
+	if a.parent != nil {
+		a.takeFromParent()
 	}
 	if a.state.Key, err = newKey(); err != nil {
 		return err

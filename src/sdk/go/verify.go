@@ -314,6 +314,7 @@ func (a *Agent) check(body []byte, r *request, hash string, withToken bool) (*an
 // their own.
 var optionalFields = []string{
 	"software_version", "release_date", "releases", "host", "machine", "authorize", "known_addresses",
+	"run_licenses", "run_of", "alone",
 }
 
 // learn takes what each verified answer tells. It returns a refusal as an error.

@@ -106,6 +106,15 @@ func (s *scope) begin(ctx context.Context, folder, arguments string) (err error)
 	return err
 }
 
+// nest opens and closes a second checkout. All commands run in one goroutine, so it is nested in the first.
+func (s *scope) nest(ctx context.Context, licenses string) error {
+	inner, err := licraft.Checkout(ctx, s.config, counts(licenses), 0)
+	if err != nil {
+		return err
+	}
+	return inner.Close()
+}
+
 func (s *scope) isReclaimed() bool {
 	for _, denial := range s.seat.Status().Refused {
 		if denial.Code == licraft.CodeSeatReclaimed {
@@ -131,6 +140,8 @@ func run(ctx context.Context, agent *licraft.Agent, checkout *scope, line string
 		return "", agent.Register(ctx, rest)
 	case "checkout":
 		return "", checkout.begin(ctx, first, others)
+	case "nested":
+		return "", checkout.nest(ctx, rest)
 	case "ensure":
 		return "", checkout.seat.Ensure(ctx)
 	case "checkout-borrow":
