@@ -312,7 +312,10 @@ func (a *Agent) finish(ctx context.Context) error {
 			restored = restored || r.comesBack()
 			a.accept(r, ans)
 			a.acceptCarried(ans)
-		case r.Type == "register" && (e.Signed || e.Code == "token-unknown" && r.Token != "" || r.isRunOf && e.status != 0):
+		case r.Type == "register" && (e.Signed || e.Code == "token-unknown" && r.Token != ""):
+			return a.refuse(r, err)
+		case r.Type == "register" && a.registersAsRunOf() && e.status != 0:
+			// A server that does not know the product cannot tell the account whose key would sign the refusal.
 			return a.refuse(r, err)
 		case e.Code == "wrong-key":
 			s.TokenHash = ""
