@@ -31,6 +31,7 @@ import licraft.Status;
 
 /** The driver for "licraft agent conformance". See ../../conformance/README.md. */
 public final class Driver {
+    private static Builder checkoutSettings;
     private static Checkout checkout;
     private static Optional<DenialCause> errorCause = Optional.empty();
     private static boolean needsConnection;
@@ -93,7 +94,14 @@ public final class Driver {
         Map<String, String> options = pairs(args, 0);
         options.put("folder", words[1]);
         options.remove("clock");
-        checkout = builder(options).checkout(Duration.ofMillis(Long.parseLong(words[2])), counts(words, 3));
+        checkoutSettings = builder(options);
+        checkout = checkoutSettings.checkout(Duration.ofMillis(Long.parseLong(words[2])), counts(words, 3));
+        return "ok";
+    }
+
+    private static String nested(String[] words) throws LicenseException, InterruptedException {
+        if (checkoutSettings == null) throw new IllegalArgumentException("The driver has no checkout.");
+        checkoutSettings.checkout(Duration.ZERO, counts(words, 1)).close();
         return "ok";
     }
 
@@ -106,6 +114,7 @@ public final class Driver {
         try {
             return switch (words[0]) {
                 case "checkout" -> checkout(args, words);
+                case "nested" -> nested(words);
                 case "ensure" -> {
                     checkout.ensure();
                     yield "ok";
