@@ -7,7 +7,6 @@ import java.time.Duration;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
-import java.util.Set;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
@@ -23,27 +22,19 @@ import licraft.Calls.Work;
  * and {@link #maintain} repeats it. A bad argument throws IllegalArgumentException.
  */
 public final class Agent implements AutoCloseable {
-    final Settings settings;
-    final Store store;
-    private final Rules rules;
-    private final Exchange exchange;
-    private final Schedule schedule;
-    private final Engine engine;
-    private final Inheritance inheritance;
-    private final Requests requests;
-    private final Calls calls;
+    /** Only a checkout replaces it, between two calls. So a call must read it inside its work. */
+    private volatile Core core;
+    private volatile boolean isClosed;
+    private final Calls calls = new Calls(this::store);
     private final Semaphore changed = new Semaphore(0);
 
-    Agent(Settings settings, Store store, Http http, Inheritance inheritance) {
-        this.settings = settings;
-        this.store = store;
-        this.inheritance = inheritance;
-        rules = new Rules(settings);
-        exchange = new Exchange(settings, store, http);
-        schedule = new Schedule(store, settings);
-        engine = new Engine(store, rules, exchange, schedule);
-        requests = new Requests(store, rules, engine, inheritance);
-        calls = new Calls(store);
+    /** Opens the state at another place, or returns the former core. */
+    interface Move {
+        Core from(Core former) throws LicenseException;
+    }
+
+    Agent(Core core) {
+        this.core = core;
     }
 
     /**
@@ -80,22 +71,23 @@ public final class Agent implements AutoCloseable {
 
     /** Registers with a token from the operator. This ends the use of seats. Give borrowed licenses back first. */
     public Status register(String token) throws LicenseException, InterruptedException {
-        return online(() -> rules.sharesRegistration(store.get(), checked(token)),
-                () -> engine.send("register", registration(token)));
+        return online(() -> core.rules().sharesRegistration(store().get(), checked(token)),
+                () -> core.engine().send("register", registration(token)));
     }
 
     /** Registers with the token of the connection string. */
     public Status register() throws LicenseException, InterruptedException {
-        if (settings.token() != null) return register(settings.token());
-        if (settings.allSkipped() != null) throw settings.allSkipped().again();
+        if (settings().token() != null) return register(settings().token());
+        if (settings().allSkipped() != null) throw settings().allSkipped().again();
         throw LicenseException.noConnection("No connection string is set. Ask your license administrator for one, and"
                 + " enter it in the product or set " + ConnectionString.VARIABLE + ".");
     }
 
     /** Like {@link #register()}, but a job registers only with its next request, which the registration carries. */
     void registerForCheckout() throws LicenseException, InterruptedException {
-        if (settings.ephemeral() && settings.token() != null) {
-            online(() -> requests.prepareRegistration(checked(settings.token())));
+        if (settings().ephemeral() && settings().canRegister()) {
+            String token = settings().role().parent() == null ? checked(settings().token()) : null;
+            online(() -> core.requests().prepareRegistration(token));
         } else {
             register();
         }
@@ -111,9 +103,9 @@ public final class Agent implements AutoCloseable {
 
     Status request(Counts licenses, long waitsUntil) throws LicenseException, InterruptedException {
         boolean waits = waitsUntil != Claim.NO_WAIT;
-        long patience = waits ? Math.max(Waits.SHORTEST_ROUND, waitsUntil - store.boot()) : State.NEVER;
-        return call(patience, () -> requests.requestLocally(licenses, waits),
-                () -> requests.request(licenses, waitsUntil));
+        long patience = waits ? Math.max(Waits.SHORTEST_ROUND, waitsUntil - store().boot()) : State.NEVER;
+        return call(patience, () -> core.requests().requestLocally(licenses, waits),
+                () -> core.requests().request(licenses, waitsUntil));
     }
 
     /**
@@ -136,7 +128,7 @@ public final class Agent implements AutoCloseable {
         Counts licenses = Counts.checked(counts);
         Counts before = licenses.intersection(licenses.map(this::count));
         try {
-            new Waiter(this, store, licenses, deadline(limit)).await(() -> false);
+            new Waiter(this, licenses, deadline(limit)).await(() -> false);
             return status();
         } catch (InterruptedException interrupted) {
             try {
@@ -150,14 +142,14 @@ public final class Agent implements AutoCloseable {
 
     /** The place in the queue, from 1. It can grow, because users take turns. It is 0 if this agent does not wait. */
     public long place() {
-        State s = store.current();
+        State s = store().current();
         return s.queue == null || !s.claim.waits() ? 0 : s.queue.place();
     }
 
     /** Whether the wait of {@link #queue} goes on. Unlike {@link #place}, it needs no response from the server. */
     public boolean isWaiting() {
-        store.refresh();
-        return store.get().claim.waits() && !readsOnly() && !isClosed();
+        store().refresh();
+        return store().get().claim.waits() && !readsOnly() && !isClosed();
     }
 
     /**
@@ -165,7 +157,7 @@ public final class Agent implements AutoCloseable {
      * takes those of the last process again.
      */
     public Status returnSeats() throws LicenseException, InterruptedException {
-        return call(State.NEVER, requests::returnSeatsLocally, requests::returnSeats);
+        return call(State.NEVER, () -> core.requests().returnSeatsLocally(), () -> core.requests().returnSeats());
     }
 
     /**
@@ -173,32 +165,32 @@ public final class Agent implements AutoCloseable {
      * of the product uses the license.
      */
     public Status borrow(int days, Map<String, ? extends Number> counts) throws LicenseException, InterruptedException {
-        return online(() -> engine.send("authorize", borrowing(days, counts)));
+        return online(() -> core.engine().send("authorize", borrowing(days, counts)));
     }
 
     /** Like {@link #request}, but all borrowed licenses become ordinary ones. */
     void endBorrowing(Counts licenses) throws LicenseException, InterruptedException {
-        online(() -> engine.send("authorize",
-                s -> rules.endBorrowing(s, inheritance.subtractFrom(licenses, s), store.boot())));
+        online(() -> core.engine().send("authorize",
+                s -> core.rules().endBorrowing(s, core.inheritance().subtractFrom(licenses, s), store().boot())));
     }
 
     /** Succeeds if a server responds. */
     void probe() throws LicenseException, InterruptedException {
-        exchange.hurry();
-        online(engine::probe);
+        core.exchange().hurry();
+        online(() -> core.engine().probe());
     }
 
     /** Replaces the key of the product and its ID certificate. Older backups of the folder become useless. */
     public Status renewKey() throws LicenseException, InterruptedException {
-        return online(() -> engine.send("renew-id", s -> rules.renewId(s, true)));
+        return online(() -> core.engine().send("renew-id", s -> core.rules().renewId(s, true)));
     }
 
     /** Gives all licenses back, and ends the registration. */
     public Status deregister() throws LicenseException, InterruptedException {
-        boolean wasRegistered = store.current().instance() != null;
+        boolean wasRegistered = store().current().instance() != null;
         // Another process can complete the request.
-        return online(() -> wasRegistered && store.get().instance() == null,
-                () -> engine.send("deregister", rules::deregister));
+        return online(() -> wasRegistered && store().get().instance() == null,
+                () -> core.engine().send("deregister", core.rules()::deregister));
     }
 
     /** Stores a record of a use at this moment. */
@@ -208,15 +200,18 @@ public final class Agent implements AutoCloseable {
 
     /** Stores a record of a use of this length that ends now. It counts in the period in which it began. */
     public void measure(String tag, long amount, Duration length) throws LicenseException {
-        if (settings.ephemeral()) throw new LicenseException("invalid", "A job has no folder, so it cannot measure.");
-        store.current();
-        long now = store.now();
+        if (settings().ephemeral()) {
+            throw new LicenseException("invalid",
+                    "A job or run has no directory for usage records, so it cannot measure. Open an agent for them.");
+        }
+        store().current();
+        long now = store().now();
         Json record = Json.of("tag", Limits.text("tag", tag),
                 "amount", Limits.number("amount", amount, 0, Limits.MAX_COUNT),
                 "from", Math.max(0, now - Limits.number("length", length.toMillis(), 0, State.NEVER)), "to", now);
         checkIdentity();
         calls.commit(s -> {
-            s.recordsUdi = settings.identity(s).udi();
+            s.recordsUdi = settings().identity(s).udi();
             s.records.add(record.with("sequence", ++s.sequence));
         });
         wake();
@@ -224,55 +219,55 @@ public final class Agent implements AutoCloseable {
 
     /** Sends the usage records. The agent keeps each one until it is acknowledged. */
     public Status report() throws LicenseException, InterruptedException {
-        return online(() -> engine.report(firstReportToken()));
+        return online(() -> core.engine().report(firstReportToken()));
     }
 
     /** Sends the first report of a product that is not registered. */
     public Status report(String token) throws LicenseException, InterruptedException {
-        return online(() -> engine.report(checked(token)));
+        return online(() -> core.engine().report(checked(token)));
     }
 
     /** Writes the request of {@link #register} into a file. The file has the token. */
     public void exportRegister(Path file, String token) throws LicenseException, InterruptedException {
-        change(() -> engine.export(file, "register", registration(token)));
+        change(() -> core.engine().export(file, "register", registration(token)));
     }
 
     /** Writes the request of {@link #borrow} into a file. What it gives back cannot be used from now on. */
     public void exportBorrow(Path file, int days, Map<String, ? extends Number> counts)
             throws LicenseException, InterruptedException {
-        change(() -> engine.export(file, "authorize", borrowing(days, counts)));
+        change(() -> core.engine().export(file, "authorize", borrowing(days, counts)));
     }
 
     /** Writes the request of {@link #renewKey} into a file. Without a network, this is needed within each year. */
     public void exportRenewKey(Path file) throws LicenseException, InterruptedException {
-        change(() -> engine.export(file, "renew-id", s -> rules.renewId(s, true)));
+        change(() -> core.engine().export(file, "renew-id", s -> core.rules().renewId(s, true)));
     }
 
     /** Like {@link #exportRenewKey}, but only the ID certificate is new. */
     public void exportRenewId(Path file) throws LicenseException, InterruptedException {
-        change(() -> engine.exportRenewId(file));
+        change(() -> core.engine().exportRenewId(file));
     }
 
     /** Writes the request of {@link #deregister} into a file. */
     public void exportDeregister(Path file) throws LicenseException, InterruptedException {
-        change(() -> engine.export(file, "deregister", rules::deregister));
+        change(() -> core.engine().export(file, "deregister", core.rules()::deregister));
     }
 
     /** Writes the request of {@link #report()} into a file. */
     public void exportReport(Path file) throws LicenseException, InterruptedException {
-        change(() -> engine.exportReport(file, firstReportToken()));
+        change(() -> core.engine().exportReport(file, firstReportToken()));
     }
 
     /** Writes the request of {@link #report(String)} into a file. */
     public void exportReport(Path file, String token) throws LicenseException, InterruptedException {
-        change(() -> engine.exportReport(file, checked(token)));
+        change(() -> core.engine().exportReport(file, checked(token)));
     }
 
     /** Takes the answer to an exported request. */
     public Status importAnswer(Path file) throws LicenseException, InterruptedException {
         return change(() -> {
             try (var in = Files.newInputStream(file)) {
-                engine.importAnswer(Input.mailed(in.readNBytes(Http.MAX_BODY)));
+                core.engine().importAnswer(Input.mailed(in.readNBytes(Http.MAX_BODY)));
             } catch (IOException e) {
                 throw Folder.failure("read", file, e);
             }
@@ -287,24 +282,24 @@ public final class Agent implements AutoCloseable {
     /** Does what is due: an open request, renewals, a report. It does nothing while another process makes a call. */
     public Status maintain() throws LicenseException, InterruptedException {
         Shortcut isIdle = () -> {
-            if (!store.readsOnly()) return store.due(schedule.due()) > 0;
-            store.maintain();
+            if (!store().readsOnly()) return store().due(core.schedule().due()) > 0;
+            store().maintain();
             return true;
         };
-        return call(State.NEVER, isIdle, engine::maintain);
+        return call(State.NEVER, isIdle, () -> core.engine().maintain());
     }
 
     /** How long until {@link #maintain} has something to do, but at most a day. Other calls can change it. */
     public Duration due() {
-        store.refresh();
+        store().refresh();
         // Another process may have done what has failed here.
-        if (store.get().isShared) schedule.tidy();
-        return Duration.ofMillis(Math.max(0, Math.min(State.DAY, store.due(schedule.due()))));
+        if (store().get().isShared) core.schedule().tidy();
+        return Duration.ofMillis(Math.max(0, Math.min(State.DAY, store().due(core.schedule().due()))));
     }
 
     /** Calls {@link #maintain} when it is due, until the agent is closed. It goes on after each failure. */
     public void run(Consumer<LicenseException> onFailure) throws InterruptedException {
-        while (!exchange.isClosed()) {
+        while (!isClosed) {
             long atLeast = 0;
             try {
                 if (due().isZero()) maintain();
@@ -313,7 +308,7 @@ public final class Agent implements AutoCloseable {
                 if (e.code().equals("storage")) atLeast = 1000;
             }
             changed.drainPermits();
-            if (exchange.isClosed()) return;
+            if (isClosed) return;
             // Timers stop while the machine sleeps. So look at the clocks again soon.
             changed.tryAcquire(Math.max(atLeast, Math.min(due().toMillis(), 2000)), TimeUnit.MILLISECONDS);
         }
@@ -321,48 +316,58 @@ public final class Agent implements AutoCloseable {
 
     /** How many of this license the product may use now. {@link Status#expires()} does not change it. */
     public long count(String tag) {
-        State s = store.current();
-        return inheritance.addTo(ownCount(s, tag), tag, s);
-    }
-
-    private long ownCount(State s, String tag) {
-        long now = store.now();
-        for (Json license : s.licenses()) {
-            if (!license.is("tag", tag) || !rules.mayUse(s, license)) continue;
-            return Math.min(s.held(license, now, store.boot()), s.verdict(license, settings, now, store.wall()).count);
-        }
-        return 0;
+        return core.count(tag);
     }
 
     /** What the agent knows now. */
     public Status status() {
-        State s = store.current();
-        long now = store.now();
-        var verdicts = s.verdicts(settings, now, store.wall()).stream().filter(one -> rules.mayUse(s, one.license));
-        Status status = inheritance.addTo(s.status(verdicts.toList(), now, store.boot()), s);
-        Set<String> missing = status.missing(s.requested());
-        return store.silence.outage(!missing.isEmpty() || s.instance() == null)
-                .map(outage -> status.withOutage(outage.describe(s, missing, now, store.boot()))).orElse(status);
+        return core.status();
     }
 
     /** Why the directory or a file with inherited seats cannot be used. Stored licenses stay. */
     public Optional<String> storageFailure() {
-        State s = store.current();
-        return Optional.ofNullable(store.failure()).map(LicenseException::getMessage).or(() -> inheritance.failure(s));
+        State s = store().current();
+        return Optional.ofNullable(store().failure()).map(LicenseException::getMessage)
+                .or(() -> core.inheritance().failure(s));
     }
 
     /** Whether this agent does not renew: the directory is read-only, or another process cannot share it. */
     public boolean readsOnly() {
-        return store.readsOnly();
+        return store().readsOnly();
     }
 
     /** Ends running calls and unlocks the folder. It gives nothing back, but from now on each count is 0. */
     @Override
     public void close() throws LicenseException {
-        exchange.close();
-        inheritance.close();
+        isClosed = true;
         wake();
-        store.close();
+        core.close();
+    }
+
+    Core core() {
+        return core;
+    }
+
+    Store store() {
+        return core.store();
+    }
+
+    Settings settings() {
+        return core.settings();
+    }
+
+    /** Goes on with another state. The product keeps its reference to this agent. */
+    void move(Move move) throws LicenseException, InterruptedException {
+        calls.betweenCalls(() -> {
+            if (isClosed) throw LicenseException.closed();
+            Core former = core;
+            core = move.from(former);
+            if (core == former) return;
+            wake();
+            if (isClosed) core.close();
+            // A state in memory stays open, so that another thread that is reading it still finds the licenses.
+            if (!former.settings().ephemeral()) former.store().close();
+        });
     }
 
     static void warn(String message) {
@@ -370,28 +375,28 @@ public final class Agent implements AutoCloseable {
     }
 
     boolean isClosed() {
-        return exchange.isClosed();
+        return isClosed;
     }
 
     long inherited(String tag) {
-        return inheritance.addTo(0, tag, store.get());
+        return core.inheritance().addTo(0, tag, store().get());
     }
 
     int outerJobs() {
-        return inheritance.outerJobs(store.get());
+        return core.inheritance().outerJobs(store().get());
     }
 
     boolean holds(Counts licenses) {
-        return licenses.missing(licenses.map(this::count)).isEmpty();
+        return core.holds(licenses);
     }
 
     /** The time since boot at which a wait ends. */
     long deadline(Duration limit) {
-        return store.boot() + Limits.millis(limit);
+        return store().boot() + Limits.millis(limit);
     }
 
     void limitTimeout(long longest) {
-        exchange.limitTimeout(longest);
+        core.exchange().limitTimeout(longest);
     }
 
     private Status online(Work work) throws LicenseException, InterruptedException {
@@ -399,7 +404,7 @@ public final class Agent implements AutoCloseable {
     }
 
     private Status online(Shortcut shortcut, Work work) throws LicenseException, InterruptedException {
-        settings.needServer();
+        settings().needServer();
         return change(shortcut, work);
     }
 
@@ -411,14 +416,14 @@ public final class Agent implements AutoCloseable {
     private Status change(Shortcut shortcut, Work work) throws LicenseException, InterruptedException {
         return call(State.NEVER, shortcut, () -> {
             work.run();
-            store.check();
+            store().check();
         });
     }
 
     private Status call(long patience, Shortcut shortcut, Work work) throws LicenseException, InterruptedException {
         try {
-            calls.run(Math.min(patience, exchange.timeout()), shortcut, work);
-            schedule.tidy();
+            calls.run(Math.min(patience, core.exchange().timeout()), shortcut, work);
+            core.schedule().tidy();
             return status();
         } finally {
             wake();
@@ -431,29 +436,29 @@ public final class Agent implements AutoCloseable {
 
     private Consumer<State> registration(String token) throws LicenseException {
         checkIdentity();
-        return s -> rules.register(s, checked(token));
+        return s -> core.rules().register(s, checked(token));
     }
 
     private Consumer<State> borrowing(int days, Map<String, ? extends Number> counts) throws LicenseException {
         Limits.number("number of days", days, 0, Integer.MAX_VALUE);
         Counts licenses = Counts.checked(counts);
-        Optional<String> shared = Claims.borrowedForOthers(store.get(), licenses, store.boot());
+        Optional<String> shared = Claims.borrowedForOthers(store().get(), licenses, store().boot());
         if (days == 0 && shared.isPresent()) {
             throw new LicenseException("invalid", shared.get() + " stays borrowed: another process of the product is"
                     + " using it. Return it there, or close that process first.");
         }
-        return s -> rules.borrow(s, licenses, days, store.now(), store.boot());
+        return s -> core.rules().borrow(s, licenses, days, store().now(), store().boot());
     }
 
     /** The token of the connection string while the server does not know the product, or null. */
     private String firstReportToken() {
-        State s = store.get();
-        return s.instance() == null && s.reported.isEmpty() ? settings.token() : null;
+        State s = store().get();
+        return s.instance() == null && s.reported.isEmpty() ? settings().token() : null;
     }
 
     private void checkIdentity() throws LicenseException {
-        State s = store.get();
-        Device device = settings.identity(s);
+        State s = store().get();
+        Device device = settings().identity(s);
         if (s.records.isEmpty() || s.recordsUdi.is("pid", device.pid()) && s.recordsUdi.is("sn", device.sn())) return;
         throw new LicenseException("identity-changed", "The folder has usage records of another device, "
                 + s.recordsUdi + ". Report until they are acknowledged, or use another folder.");

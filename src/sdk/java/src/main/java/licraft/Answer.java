@@ -22,7 +22,7 @@ record Answer(Json body, List<String> chain, String account, Jws jws, Map<String
     private static final Map<String, String> MEMBERS = Map.of(
             "registered", "instance number repeated account virtual_account export_controlled certificate",
             "authorized", "instance number account virtual_account export_controlled status licenses refused "
-                    + "authorized next_contact expires enforce_from link seat_key place",
+                    + "authorized next_contact expires enforce_from link seat_key place by_run",
             "id-renewed", "instance number certificate",
             "deregistered", "instance number",
             "reported", "account virtual_account acknowledged waiting next_report meters",
@@ -117,7 +117,7 @@ record Answer(Json body, List<String> chain, String account, Jws jws, Map<String
                 case "link", "detail", "cluster" -> body.text(name, null);
                 case "next_contact", "expires", "next_report" -> body.number(name);
                 case "number", "enforce_from", "place", "generation" -> body.number(name, 0);
-                case "ignored", "addresses" -> body.list(name, String.class);
+                case "ignored", "addresses", "by_run" -> body.list(name, String.class);
                 case "tls_ca" -> LearnedCa.Update.of(body);
                 case "acknowledged" -> body.list(name, Long.class);
                 case "licenses" -> body.objects(name).forEach(Verdict::checkMembers);

@@ -7,7 +7,7 @@ import licraft.Status.License;
 import licraft.Status.Refusal;
 
 /** Borrows and returns the licenses of a checkout, for a user who waits for the result. */
-record Borrowing(Agent agent, Counts licenses) {
+record Borrowing(Agent agent, Placement placement, Counts licenses) {
     /** The number of days for which a checkout borrows. With 0, it returns what it has borrowed. */
     static final String VARIABLE = "LICRAFT_BORROW";
     /** No license policy allows a longer period. */
@@ -25,7 +25,7 @@ record Borrowing(Agent agent, Counts licenses) {
 
     /** All borrowed licenses that the product can use, including those of other checkouts. */
     Counts borrowed() {
-        return agent.store.current().borrowed().filter(tag -> agent.count(tag) > 0);
+        return agent.store().current().borrowed().filter(tag -> agent.count(tag) > 0);
     }
 
     /** Borrowed licenses must work offline. */
@@ -34,7 +34,7 @@ record Borrowing(Agent agent, Counts licenses) {
     }
 
     boolean usesJobSeats() {
-        return agent.settings.ephemeral() || !licenses.map(agent::inherited).isEmpty();
+        return agent.settings().isBatchJob() || !licenses.map(agent::inherited).isEmpty();
     }
 
     /** Returns why one of the licenses is not borrowed. */
@@ -45,7 +45,11 @@ record Borrowing(Agent agent, Counts licenses) {
 
     /** Returns all borrowed licenses, and keeps those of the checkout in use. The result is what to tell the user. */
     Optional<String> end() throws LicenseException, InterruptedException {
-        State s = agent.store.current();
+        if (placement.isBorrowedElsewhere()) {
+            throw new LicenseException("invalid", tags(licenses) + " stays borrowed: another run of the product is"
+                    + " using it. Return it there, or close that run first.");
+        }
+        State s = agent.store().current();
         // After a request to borrow or to return without a response, only the server knows what is borrowed.
         boolean isUncertain = s.limit != State.NEVER || !s.pending().isEmpty();
         Counts known = borrowed();
@@ -87,6 +91,7 @@ record Borrowing(Agent agent, Counts licenses) {
     }
 
     private Status request(int days) throws LicenseException, InterruptedException {
+        placement.prepareToBorrow(agent);
         return agent.borrow(days, licenses.union(borrowed()).byTag());
     }
 
@@ -96,7 +101,7 @@ record Borrowing(Agent agent, Counts licenses) {
      */
     private void requireServer(String unchanged) throws LicenseException, InterruptedException {
         try {
-            agent.store.silence.within(Silence.Limit.of(0, 0), agent::probe);
+            agent.store().silence.within(Silence.Limit.of(0, 0), agent::probe);
         } catch (LicenseException e) {
             if (!e.isTemporary()) throw e;
             throw new LicenseException(e.code(), e.getMessage() + " " + unchanged, e);

@@ -50,7 +50,7 @@ public final class Builder {
     record Settings(String pid, String serial, Names names, String productType, String version, Addresses.Given given,
             String token, String root, String label, boolean hasOwnLabel, List<Device> devices, Device sender,
             long timeout, String releaseDate, boolean requireProof, boolean ephemeral, boolean enforces,
-            LearnedCa ca, LicenseException allSkipped) {
+            LearnedCa ca, LicenseException allSkipped, Role role) {
         List<URI> urls() {
             return given.urls();
         }
@@ -75,8 +75,20 @@ public final class Builder {
         }
 
         String linkName(State s) {
-            Device device = sender == null ? identity(s) : sender;
+            return linkName(sender == null ? identity(s) : sender);
+        }
+
+        static String linkName(Device device) {
             return device.pid() + "\n" + device.sn();
+        }
+
+        /** Whether it has a token for jobs, and so runs unattended. A run can be a desktop's first start. */
+        boolean isBatchJob() {
+            return ephemeral && !role.isRun();
+        }
+
+        boolean canRegister() {
+            return token != null || role.parent() != null;
         }
     }
 
@@ -261,13 +273,15 @@ public final class Builder {
         checkRoot();
         Path directory = directory();
         if (directory == null && !isOnlyForJobs) throw DefaultFolder.missing();
-        return open(directory, findServer(directory), false);
+        Setup setup = setup();
+        return new Agent(setup.open(directory, setup.findServer(directory), Role.AGENT));
     }
 
     /**
      * Registers if needed, and gets all of these licenses. It waits up to the limit for seats and for the server.
-     * With a token for jobs, it runs as a job and ignores the directory. If {@code LICRAFT_BORROW} is set, it does
-     * what {@link Checkout#borrow} does.
+     * With a token for jobs, it runs as a job and ignores the directory. If a license is counted by run, each
+     * checkout holds its own seats, but one that starts on the thread of an open checkout uses that checkout's seats.
+     * If {@code LICRAFT_BORROW} is set, it does what {@link Checkout#borrow} does.
      *
      * @throws LicenseException also if a license is denied, with the code of the denial; nothing is held then
      */
@@ -278,17 +292,16 @@ public final class Builder {
         Counts counts = Counts.checked(licenses);
         OptionalInt borrowDays = Borrowing.days();
         Path directory = directory();
-        Lookup found = findServer(directory);
+        Setup setup = setup();
+        Setup.Lookup found = setup.findServer(directory);
         // Inside `licraft agent run`, a product without a connection string uses the seats of that job, and leaves no
         // directory behind.
-        boolean isJob = found.server == null ? folder == null && !StateFile.exists(directory) : found.server.isForJobs;
-        if (directory == null && !isJob) {
-            if (!isOnlyForJobs) throw DefaultFolder.missing();
-            throw new LicenseException("invalid", "The token is not for jobs. Give the product a state directory,"
-                    + " or use a token of `licraft token create --ephemeral`.");
-        }
-        Agent agent = open(isJob ? null : directory, found, true);
-        return Checkout.open(agent, limit, serverWait, counts, borrowDays);
+        boolean isJob = found.server() == null
+                ? folder == null && !Placement.hasState(directory) : found.server().isForJobs;
+        Role role = Role.checkout(counts);
+        var placement = new Placement(setup, found, role, directory, this::noDirectory);
+        var agent = new Agent(isJob ? setup.open(null, found, role) : placement.open());
+        return Checkout.open(agent, placement, limit, serverWait, counts, borrowDays);
     }
 
     /** Null for a job, and for a user without a home directory. */
@@ -296,43 +309,16 @@ public final class Builder {
         return folder != null || isOnlyForJobs ? folder : DefaultFolder.find(pid, root);
     }
 
-    /** The server to use, and why the environment has no connection string for this product. Both can be null. */
-    private record Lookup(ConnectionString server, LicenseException allSkipped) {}
-
-    private Lookup findServer(Path directory) throws LicenseException {
-        if (connection != null || !urls.isEmpty()) return new Lookup(connection, null);
-        var environment = new Connections(root == null ? StateFile.peek(directory).root : root);
-        ConnectionString own = environment.own();
-        if (own != null) return new Lookup(own, null);
-        State stored = StateFile.peek(directory);
-        boolean hasServer = (stored.instance() != null || !stored.reported.isEmpty()) && !stored.server.isEmpty();
-        return new Lookup(hasServer ? new ConnectionString(stored.server) : null, environment.skippedError());
+    private Setup setup() {
+        return new Setup(pid, serial, new Names.Choice(user, sendsLoginName), new Names.Choice(hostName, sendsHostName),
+                connection, productType, version, releaseDate, requireProof, enforce, urls, caFingerprints,
+                caCertificates, root, proxy, label, devices, sender, timeout, clocks);
     }
 
-    private Agent open(Path directory, Lookup found, boolean isCheckout) throws LicenseException {
-        ConnectionString server = found.server;
-        boolean hasCa = !caFingerprints.isEmpty() || !caCertificates.isEmpty();
-        if (!urls.isEmpty() && !hasCa && server == null) {
-            throw new IllegalArgumentException("The TLS authority is missing. Call ca() with the --ca of the token.");
-        }
-        boolean isJob = directory == null;
-        Addresses.Given addresses = server == null || !urls.isEmpty()
-                ? new Addresses.Given(urls, List.of(), null)
-                : Addresses.merged(server, StateFile.peek(directory));
-        List<String> fingerprints = server == null || hasCa ? caFingerprints : server.caFingerprints;
-        List<X509Certificate> certificates = server == null || hasCa ? caCertificates : server.caCertificates;
-        String token = server == null ? null : server.token;
-        Names names = Names.find(new Names.Choice(user, sendsLoginName), new Names.Choice(hostName, sendsHostName),
-                isCheckout, isJob, serial != null && !isJob);
-        String sentLabel = label == null ? Names.defaultLabel(directory) : label;
-        var settings = new Settings(pid, isJob ? "job" : serial, names, productType, version, addresses, token, root,
-                sentLabel, label != null, devices, sender, timeout, releaseDate, requireProof, isJob,
-                isCheckout && enforce, new LearnedCa(new Tls(fingerprints, certificates)), found.allSkipped);
-        var silence = new Silence(addresses.urls());
-        var http = new Http(ProxyChoice.of(proxy), silence);
-        var clock = new Timekeeper(clocks);
-        var inheritance = new Inheritance(settings, clock);
-        return new Agent(settings, new Store(directory, clock, settings, silence), http, inheritance);
+    private LicenseException noDirectory() {
+        if (!isOnlyForJobs) return DefaultFolder.missing();
+        return new LicenseException("invalid", "The token is not for jobs. Give the product a state directory,"
+                + " or use a token of `licraft token create --ephemeral`.");
     }
 
     private static List<X509Certificate> pem(String text) {

@@ -3,6 +3,7 @@ package licraft;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.Consumer;
+import java.util.function.Supplier;
 
 /** Runs the calls of an agent one after the other, each in a turn of its own. */
 final class Calls {
@@ -11,7 +12,7 @@ final class Calls {
     /** A change without a request waits for a usual response to another process, but not through an outage. */
     private static final long COMMIT_PATIENCE = 2000;
 
-    private final Store store;
+    private final Supplier<Store> currentStore;
     private final ReentrantLock calling = new ReentrantLock(true);
 
     interface Work {
@@ -25,19 +26,20 @@ final class Calls {
         boolean completes() throws LicenseException;
     }
 
-    Calls(Store store) {
-        this.store = store;
+    Calls(Supplier<Store> currentStore) {
+        this.currentStore = currentStore;
     }
 
     /** Waits for the turn for up to this many milliseconds, and then takes it. */
     void run(long patience, Shortcut shortcut, Work work) throws LicenseException, InterruptedException {
         lock();
+        Store store = currentStore.get();
         try {
             long deadline = SystemClocks.awake() + patience;
             for (boolean hasLostTurn = false; ; Thread.sleep(POLL_TURN)) {
                 try {
                     boolean byForce = SystemClocks.awake() >= deadline || store.silence.patienceLeft() == 0;
-                    if (attempt(shortcut, work, byForce)) return;
+                    if (attempt(store, shortcut, work, byForce)) return;
                     store.silence.awaitTurn(store.time());
                 } catch (Turn.Lost e) {
                     // Another process goes on from the stored state. For this one, that is like a lost response.
@@ -56,12 +58,22 @@ final class Calls {
         }
     }
 
-    /** The call of another thread can last for a whole round, which a time limit must not wait for. */
-    private void lock() throws LicenseException, InterruptedException {
-        while (!calling.tryLock(LOOK_AT_LIMIT, TimeUnit.MILLISECONDS)) store.silence.requirePatience();
+    /** Runs work while no call is under way. It takes no turn. */
+    void betweenCalls(Work work) throws LicenseException, InterruptedException {
+        lock();
+        try {
+            work.run();
+        } finally {
+            calling.unlock();
+        }
     }
 
-    private boolean attempt(Shortcut shortcut, Work work, boolean byForce)
+    /** The call of another thread can last for a whole round, which a time limit must not wait for. */
+    private void lock() throws LicenseException, InterruptedException {
+        while (!calling.tryLock(LOOK_AT_LIMIT, TimeUnit.MILLISECONDS)) currentStore.get().silence.requirePatience();
+    }
+
+    private static boolean attempt(Store store, Shortcut shortcut, Work work, boolean byForce)
             throws LicenseException, InterruptedException {
         try {
             store.beginCall();
@@ -77,6 +89,7 @@ final class Calls {
     /** Stores a change that needs no request. It does not wait for a running call of this agent. */
     void commit(Consumer<State> change) throws LicenseException {
         long deadline = SystemClocks.awake() + COMMIT_PATIENCE;
+        Store store = currentStore.get();
         while (!store.tryCommit(change, SystemClocks.awake() >= deadline)) SystemClocks.pause(POLL_TURN);
     }
 }

@@ -3,6 +3,7 @@ package licraft;
 import java.time.Duration;
 import java.util.Comparator;
 import java.util.HashSet;
+import java.util.List;
 import java.util.Optional;
 import java.util.OptionalInt;
 import java.util.Set;
@@ -10,7 +11,6 @@ import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
-import licraft.Builder.Settings;
 import licraft.Status.Refusal;
 
 /** Licenses that are held until {@link #close}, from {@link Builder#checkout}. A daemon thread renews them. */
@@ -25,13 +25,14 @@ public final class Checkout implements AutoCloseable {
     private static final long OTHERS_GIVE_UP_WITHIN = 5000;
     /** Timers stop while the machine sleeps, but leases do not. */
     private static final long LONGEST_SLEEP = 1000;
+    /** A vendor can change the counting while a checkout moves, but not for ever. */
+    private static final int MAX_MOVES = 4;
     /** Denials that can end without a change by an administrator or the vendor. */
     private static final Set<String> TEMPORARY_DENIALS =
             Set.of("queued", "not-enough-licenses", "seats-recovering", "user-capped");
 
     private final Agent agent;
-    private final Store store;
-    private final Settings settings;
+    private final Placement placement;
     private final Counts licenses;
     private final Thread renewer = new Thread(this::renew, "licraft-checkout");
     private final Duration limit;
@@ -45,31 +46,33 @@ public final class Checkout implements AutoCloseable {
     private final BlockingQueue<CompletableFuture<LicenseException>> comebacks = new LinkedBlockingQueue<>();
     /** The number of jobs around the product at its start, or 0 if they provide none of its licenses. */
     private int providers;
+    /** Null unless a license is counted by run. Otherwise, other checkouts share the directory, or are other jobs. */
+    private Offer offer;
     private volatile boolean isReleased;
     /** Why the last wait for a lost license has failed. */
     private volatile LicenseException failure;
 
-    private Checkout(Agent agent, Duration limit, long serverWait, Counts licenses) {
+    private Checkout(Agent agent, Placement placement, Duration limit, long serverWait, Counts licenses) {
         this.limit = limit;
         this.serverWait = serverWait;
         this.agent = agent;
         this.licenses = licenses;
-        store = agent.store;
-        settings = agent.settings;
-        borrowing = new Borrowing(agent, licenses);
-        silence = store.silence;
+        this.placement = placement;
+        borrowing = new Borrowing(agent, placement, licenses);
+        silence = store().silence;
         outageNotices = new OutageNotices(silence);
     }
 
     /** Takes over the agent, and closes it after a failure. */
-    static Checkout open(Agent agent, Duration limit, long serverWait, Counts licenses, OptionalInt borrowDays)
-            throws LicenseException, InterruptedException {
-        var checkout = new Checkout(agent, limit, serverWait, licenses);
+    static Checkout open(Agent agent, Placement placement, Duration limit, long serverWait, Counts licenses,
+            OptionalInt borrowDays) throws LicenseException, InterruptedException {
+        var checkout = new Checkout(agent, placement, limit, serverWait, licenses);
         boolean opened = false;
         try {
             checkout.outageNotices.tellDuring(() -> checkout.start(borrowDays));
             checkout.tellGrace();
             if (!licenses.map(agent::inherited).isEmpty()) checkout.providers = agent.outerJobs();
+            if (agent.core().countsRuns()) checkout.offer = Offer.publish(agent);
             checkout.renewer.setDaemon(true);
             checkout.renewer.start();
             opened = true;
@@ -97,7 +100,7 @@ public final class Checkout implements AutoCloseable {
      * timeout, its seats go to those who wait for them. Repeated calls keep the time of the first one.
      */
     public void idle() {
-        store.changeLocally(s -> s.idleSince = Math.min(s.idleSince, store.boot()));
+        store().changeLocally(s -> s.idleSince = Math.min(s.idleSince, store().boot()));
     }
 
     /**
@@ -106,19 +109,19 @@ public final class Checkout implements AutoCloseable {
      */
     public void ensure() throws LicenseException, InterruptedException {
         if (isResting()) wake();
-        long begun = store.boot();
-        long until = Math.max(agent.deadline(limit), begun + settings.timeout());
+        long begun = store().boot();
+        long until = Math.max(agent.deadline(limit), begun + agent.settings().timeout());
         while (!isHeld()) {
             LicenseException cause = failure;
             if (isReleased) throw new IllegalStateException("The checkout is closed.");
             if (cause != null) throw cause;
             outageNotices.tell();
-            long silent = Math.min(silence.reportedLength(), store.boot() - begun);
+            long silent = Math.min(silence.reportedLength(), store().boot() - begun);
             if (silent > 0 && silent >= serverWait) throw silence.unreachable(silent, null);
-            if (store.boot() >= until) checkHeld();
+            if (store().boot() >= until) checkHeld();
             Thread.sleep(200);
             // A freed seat can be given up while this waits.
-            if (!store.get().reclaimed.isEmpty()) wake();
+            if (!store().get().reclaimed.isEmpty()) wake();
         }
         outageNotices.forget();
     }
@@ -151,7 +154,7 @@ public final class Checkout implements AutoCloseable {
         return agent.status();
     }
 
-    /** The agent, for other calls such as {@link Agent#measure}. The checkout closes it. */
+    /** The agent, for other calls. The checkout closes it. In a job or run, {@link Agent#measure} fails. */
     public Agent agent() {
         return agent;
     }
@@ -170,6 +173,7 @@ public final class Checkout implements AutoCloseable {
     public synchronized void release() throws LicenseException {
         if (isReleased) return;
         isReleased = true;
+        if (offer != null) offer.withdraw();
         renewer.interrupt();
         boolean isInterrupted = Thread.interrupted();
         try (agent) {
@@ -180,19 +184,25 @@ public final class Checkout implements AutoCloseable {
             throw new LicenseException("unreachable", "The release was interrupted before the server responded.", e);
         } finally {
             if (isInterrupted) Thread.currentThread().interrupt();
+            placement.unlock();
         }
+    }
+
+    /** It changes when the checkout moves. */
+    private Store store() {
+        return agent.store();
     }
 
     /** Whether missing seats must wait for the next {@link #ensure}. */
     private boolean isResting() {
-        State s = store.get();
+        State s = store().get();
         return s.idleSince != Idleness.ACTIVE || !s.reclaimed.isEmpty();
     }
 
     private void wake() throws LicenseException, InterruptedException {
         // From here on, no further seat is given up.
-        store.changeLocally(s -> s.idleSince = Idleness.ACTIVE);
-        if (store.get().reclaimed.isEmpty()) return;
+        store().changeLocally(s -> s.idleSince = Idleness.ACTIVE);
+        if (store().get().reclaimed.isEmpty()) return;
         var outcome = new CompletableFuture<LicenseException>();
         comebacks.add(outcome);
         while (!outcome.isDone() && renewer.isAlive()) {
@@ -204,19 +214,19 @@ public final class Checkout implements AutoCloseable {
     }
 
     private void comeBack(CompletableFuture<LicenseException> outcome) throws InterruptedException {
-        Counts reclaimed = store.get().reclaimed;
+        Counts reclaimed = store().get().reclaimed;
         try {
             if (!reclaimed.isEmpty()) acquireForWork();
             outcome.complete(null);
         } catch (LicenseException e) {
             // The agent would otherwise retry, and take seats that nobody uses.
-            store.changeLocally(s -> Idleness.surrender(s, reclaimed));
+            store().changeLocally(s -> Idleness.surrender(s, reclaimed));
             outcome.complete(e);
         }
     }
 
     private void giveBack() throws LicenseException, InterruptedException {
-        boolean mayHold = isRegistered() || Carried.mayHaveSeats(store.get());
+        boolean mayHold = isRegistered() || Carried.mayHaveSeats(store().get());
         if (!mayHold || agent.readsOnly() || borrowing.needsNoServer()) return;
         agent.limitTimeout(RELEASE_TIMEOUT);
         if (status().licenses().values().stream().anyMatch(license -> license.borrowedUntil().isEmpty())) {
@@ -232,13 +242,13 @@ public final class Checkout implements AutoCloseable {
     }
 
     private void sendRelease() throws LicenseException, InterruptedException {
-        if (settings.ephemeral()) {
+        if (agent.core().isTransient()) {
             agent.deregister();
             return;
         }
-        store.refresh();
+        store().refresh();
         // Unlike a request, this leaves the seats to processes that use them without a request of their own.
-        if (!store.get().peers.isEmpty()) agent.returnSeats();
+        if (!store().get().peers.isEmpty()) agent.returnSeats();
         agent.request(borrowing.borrowed(), Claim.NO_WAIT);
     }
 
@@ -247,16 +257,16 @@ public final class Checkout implements AutoCloseable {
      * product may have a freed seat again, and the server denies that seat until it has been released.
      */
     private void acquireForWork() throws LicenseException, InterruptedException {
-        long begun = store.boot();
+        long begun = store().boot();
         try {
             acquireInTime(limit);
         } catch (LicenseException e) {
             if (!e.code().equals(Idleness.SEAT_FREED)) throw e;
             Set<String> missing = status().missing(licenses);
             agent.request(licenses.filter(tag -> !missing.contains(tag)).union(borrowing.borrowed()), Claim.NO_WAIT);
-            long until = store.boot() + OTHERS_GIVE_UP_WITHIN;
-            while (isDeniedAsFreed() && store.boot() < until) Thread.sleep(20);
-            acquireInTime(limit.minusMillis(store.boot() - begun));
+            long until = store().boot() + OTHERS_GIVE_UP_WITHIN;
+            while (isDeniedAsFreed() && store().boot() < until) Thread.sleep(20);
+            acquireInTime(limit.minusMillis(store().boot() - begun));
         }
     }
 
@@ -269,38 +279,66 @@ public final class Checkout implements AutoCloseable {
     }
 
     private boolean hasFreedSeats() {
-        return !Idleness.freedSeats(store.get()).isEmpty();
+        return !Idleness.freedSeats(store().get()).isEmpty();
     }
 
     private void acquire(Duration limit) throws LicenseException, InterruptedException {
         long until = limit.isZero() || limit.isNegative() ? Claim.NO_WAIT : agent.deadline(limit);
         boolean isUnknown = false;
-        for (int failures = 0; !borrowing.needsNoServer(); failures++) {
+        int failures = 0;
+        int moves = 0;
+        while (!borrowing.needsNoServer()) {
             boolean wasRegistered = isRegistered();
             try {
-                forgetFutureTime();
-                if (isUnknown || !wasRegistered && !agent.holds(licenses)) agent.registerForCheckout();
-                take(until);
-                break;
+                if (!takeOrMove(until, isUnknown, moves < MAX_MOVES)) break;
+                isUnknown = false;
+                moves++;
             } catch (LicenseException e) {
-                boolean wasRemoved = wasRegistered && !isRegistered() && settings.token() != null;
-                if (!wasRemoved && !isUnknown && settings.token() != null && UNKNOWN_PRODUCT.contains(e.code())) {
+                boolean canRegister = agent.settings().canRegister();
+                boolean wasRemoved = wasRegistered && !isRegistered() && canRegister;
+                if (!wasRemoved && !isUnknown && canRegister && UNKNOWN_PRODUCT.contains(e.code())) {
                     isUnknown = true;
                     continue;
                 }
-                boolean isTemporary = e.isTemporary() || settings.ephemeral() && e.code().equals("token-exhausted");
-                boolean isHeldOffline = e.isTemporary() && agent.holds(licenses);
-                long left = until - store.boot();
+                boolean waitsForToken = agent.settings().isBatchJob() && e.code().equals("token-exhausted");
+                boolean isTemporary = e.isTemporary() || waitsForToken;
+                boolean isHeldOffline = e.isTemporary() && agent.holds(licenses) && !agent.core().mustBecomeRun();
+                long left = until - store().boot();
                 boolean isOver = left <= 0 || silence.patienceLeft() == 0;
                 if (!wasRemoved && !isHeldOffline && (!isTemporary || isOver)) throw e;
                 Agent.warn(e.getMessage());
                 if (isHeldOffline) break;
                 if (wasRemoved) continue;
-                Thread.sleep(Math.min(Math.min(left, silence.patienceLeft()), Schedule.pause(1000, 10_000, failures)));
+                long pause = Schedule.pause(1000, 10_000, failures++);
+                Thread.sleep(Math.min(Math.min(left, silence.patienceLeft()), pause));
                 silence.requirePatience();
             }
         }
         checkHeld();
+    }
+
+    /** Requests the licenses. Returns true if the checkout has moved to another place, and must request them there. */
+    private boolean takeOrMove(long until, boolean isUnknown, boolean mayMove)
+            throws LicenseException, InterruptedException {
+        try {
+            forgetFutureTime();
+            if (isUnknown || !isRegistered() && !agent.holds(licenses)) agent.registerForCheckout();
+            take(until);
+        } catch (LicenseException e) {
+            boolean isRefusedRun = agent.settings().role().kind() == Role.Kind.RUN && e.isRefusal() && !isRegistered();
+            if (mayMove && isRefusedRun && placement.moveToDirectory(agent, e)) return true;
+            throw e;
+        }
+        if (!mayMove || !agent.core().mustBecomeRun()) return false;
+        if (!agent.readsOnly()) {
+            // It will queue again as a run, for all of its licenses together.
+            store().changeLocally(s -> s.claim = s.claim.until(Claim.NO_WAIT));
+            // Nobody else may renew the ID certificate of a product that only has runs.
+            agent.maintain();
+            sendRelease();
+        }
+        placement.moveToRun(agent);
+        return true;
     }
 
     /**
@@ -308,23 +346,25 @@ public final class Checkout implements AutoCloseable {
      * could reset that time. The offset stays, so no license lasts longer until a server responds.
      */
     private void forgetFutureTime() throws LicenseException {
-        if (!agent.readsOnly() && store.current().newest > store.wall() + State.DAY) agent.resetNewestTime();
+        if (!agent.readsOnly() && store().current().newest > store().wall() + State.DAY) agent.resetNewestTime();
     }
 
     private void take(long until) throws LicenseException, InterruptedException {
         Counts request = licenses.union(borrowing.borrowed());
         if (until == Claim.NO_WAIT) agent.request(request, until);
-        else new Waiter(agent, store, request, until).await(this::isHopeless);
+        else new Waiter(agent, request, until).await(this::isHopeless);
     }
 
     private boolean isHopeless() {
         Status status = status();
         // While a request is open, the denials are those of an earlier one.
-        return !status.pending() && denial(status).filter(one -> !TEMPORARY_DENIALS.contains(one.code())).isPresent();
+        if (status.pending()) return false;
+        boolean isDeniedForGood = denial(status).filter(one -> !TEMPORARY_DENIALS.contains(one.code())).isPresent();
+        return isDeniedForGood || agent.core().mustBecomeRun();
     }
 
     private boolean isRegistered() {
-        return store.current().instance() != null;
+        return store().current().instance() != null;
     }
 
     /** Why a license is missing. A permanent cause comes first. */
@@ -340,9 +380,10 @@ public final class Checkout implements AutoCloseable {
         if (tag == null) return;
         Refusal denial = denial(status).orElse(null);
         if (denial != null) throw denied(denial);
-        if (store.readsOnly()) store.check();
-        String detail = "The license for " + tag + " cannot be used (" + describe(status, tag) + "). "
-                + silence.notice().orElse("Ask your license administrator.");
+        if (store().readsOnly()) store().check();
+        String advice = silence.notice().orElse("Ask your license administrator.");
+        String detail = agent.core().maintenanceDenial(tag)
+                .orElse("The license for " + tag + " cannot be used (" + describe(status, tag) + "). " + advice);
         throw LicenseException.deniedToUser("not-granted", tag, detail, cause(tag, Optional.empty()));
     }
 
@@ -366,13 +407,17 @@ public final class Checkout implements AutoCloseable {
     private Optional<DenialCause> cause(String tag, Optional<DenialCause> ofDenial) {
         // A suspension ends the terms in the proof, so only the server can tell the two apart.
         if (ofDenial.orElse(null) == DenialCause.SUSPENDED) return ofDenial;
-        boolean hasExpired = store.get().verdicts(settings, store.now(), store.wall()).stream()
+        boolean hasExpired = verdicts().stream()
                 .anyMatch(verdict -> verdict.license.is("tag", tag) && verdict.stopped == Status.Reason.EXPIRED);
         return hasExpired ? Optional.of(DenialCause.EXPIRED) : ofDenial;
     }
 
+    private List<Verdict> verdicts() {
+        return store().get().verdicts(agent.settings(), store().now(), store().wall());
+    }
+
     private void tellGrace() {
-        for (Verdict verdict : store.get().verdicts(settings, store.now(), store.wall())) {
+        for (Verdict verdict : verdicts()) {
             if (licenses.has(verdict.license.text("tag"))) verdict.graceNotice().filter(told::add).ifPresent(Agent::warn);
         }
     }
@@ -401,8 +446,10 @@ public final class Checkout implements AutoCloseable {
                     if (e.code().equals("storage")) Thread.sleep(LONGEST_SLEEP);
                 }
                 // The late response to a retried request has the same denial, but only an administrator's lasts.
-                if (wasFreed) store.changeLocally(Idleness::surrenderFreed);
-                if (!store.get().reclaims.isEmpty()) store.changeLocally(s -> Idleness.obeyReclaims(s, store.boot()));
+                if (wasFreed) store().changeLocally(Idleness::surrenderFreed);
+                if (!store().get().reclaims.isEmpty()) {
+                    store().changeLocally(s -> Idleness.obeyReclaims(s, store().boot()));
+                }
                 tellGrace();
             }
         } catch (InterruptedException e) {

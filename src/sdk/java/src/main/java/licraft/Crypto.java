@@ -95,6 +95,11 @@ final class Crypto {
         return Json.of("kty", "OKP", "crv", "Ed25519", "x", encode(point));
     }
 
+    /** Shows that the owner of this key wants the CSR of another one. */
+    static Json proofOfKey(Json key, byte[] csr) {
+        return Json.of("jwk", jwk(key), "signature", encode(sign(key, csr)));
+    }
+
     static byte[] sign(Json key, byte[] data) {
         return use("Ed25519", () -> {
             var signature = Signature.getInstance("Ed25519");

@@ -95,7 +95,9 @@ record Engine(Store store, Rules rules, Exchange exchange, Schedule schedule) {
         if (withNewKey) reply = exchange.send(body, s.nextKey());
         Answer answer = reply.answer();
         boolean goesOn = !registers && (answer.wrongNumber() || answer.refused("instance-unknown"));
-        boolean outcome = answer.signed() || body.has("token") && answer.refused("token-unknown");
+        // The server cannot sign these two refusals, because it does not know the account.
+        boolean isOrphan = registers && rules.settings().role().parent() != null && answer.refused("instance-unknown");
+        boolean outcome = answer.signed() || isOrphan || body.has("token") && answer.refused("token-unknown");
         // The server may have only the new key. So that request stays open, even after a refusal.
         if (!outcome || withNewKey && answer.refused() && !goesOn) throw answer.exception();
         if (!take(reply) && (!goesOn || store.get().pending().isEmpty())) throw answer.exception();

@@ -4,6 +4,7 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 
 import java.net.URI;
 import java.security.GeneralSecurityException;
+import java.util.Base64;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
@@ -24,6 +25,7 @@ final class Exchange {
     private final Settings settings;
     private final Store store;
     private final Http http;
+    private final Inheritance inheritance;
     private final Addresses addresses;
     private final Silence silence;
     /** A permit ends the pause between two attempts. */
@@ -39,10 +41,11 @@ final class Exchange {
     /** A race that has ended, and what is needed to verify its response. */
     private record Attempt(Race.Finish finish, Json stub, String seatKey, long sent) {}
 
-    Exchange(Settings settings, Store store, Http http) {
+    Exchange(Settings settings, Store store, Http http, Inheritance inheritance) {
         this.settings = settings;
         this.store = store;
         this.http = http;
+        this.inheritance = inheritance;
         silence = store.silence;
         addresses = new Addresses(settings);
         timeout = settings.timeout();
@@ -104,6 +107,9 @@ final class Exchange {
         }
         if (body.is("type", "authorize") || body.is("type", "renew-authorization")) {
             payload = withTerms(payload.with("software_version", s.release(settings).text("software_version")), s);
+            Counts licenses = body.is("type", "authorize") ? Counts.of(body.objects("licenses")) : s.requested();
+            payload = payload.with("releases", Releases.of(licenses, s, settings), "run_licenses", runLicenses(s),
+                    "alone", settings.role().isAlone() ? true : null);
         }
         if (body.is("type", "authorize")) {
             List<Json> seats = s.licenses().stream().filter(license -> license.has("lease_seconds"))
@@ -112,15 +118,27 @@ final class Exchange {
             payload = withHostAndWait(payload.with("seats", seats.isEmpty() ? null : seats), s);
             if (payload.has("wait")) payload = payload.with("must_understand", List.of("wait"));
         }
-        if (body.is("type", "register") && settings.ephemeral()) {
-            payload = payload.with("token", s.jobToken, "certificate", null, "ephemeral", true,
-                    "must_understand", List.of("ephemeral"),
-                    "known_addresses", settings.urls().stream().map(URI::getRawAuthority).toList());
-        }
+        if (body.is("type", "register") && settings.ephemeral()) payload = asJob(payload, s);
         boolean named = body.has("number") || body.is("type", "time") && !withToken;
         Json header = Json.of("alg", "EdDSA", "typ", "licraft-request+jws", "kid", named ? s.instance() : null,
                 "jwk", Crypto.jwk(key));
         return Jws.sign(header, payload, data -> Crypto.sign(key, data));
+    }
+
+    /** A job proves its right with its token or the key of its product, also when it comes back. */
+    private Json asJob(Json registration, State s) {
+        Json job = registration.with("certificate", null, "ephemeral", true, "must_understand", List.of("ephemeral"),
+                "run_licenses", runLicenses(s));
+        if (s.jobToken == null) {
+            return job.with("run_of", settings.role().parent().vouchFor(Base64.getDecoder().decode(job.text("csr"))));
+        }
+        return job.with("token", s.jobToken,
+                "known_addresses", settings.urls().stream().map(URI::getRawAuthority).toList());
+    }
+
+    private List<String> runLicenses(State s) {
+        List<String> tags = inheritance.runLicenses(s);
+        return tags.isEmpty() ? null : tags;
     }
 
     /** Adds the fields with which the server applies the terms of a license. */
@@ -235,7 +253,7 @@ final class Exchange {
         List<String> ignored = answer.body().list("ignored", String.class);
         // An older server ignores these. It has no rule that needs them, or gets them in a request of their own.
         ignored.removeAll(List.of("software_version", "release_date", "host", "machine", "authorize",
-                "known_addresses"));
+                "known_addresses", "run_licenses", "run_of", "alone", "releases"));
         // No server reads all fields of a request from an instance that it has removed.
         if (answer.refused("instance-unknown")) return;
         if (!ignored.isEmpty()) Agent.warn("The server has ignored " + ignored + ". It may need an update.");
@@ -255,7 +273,7 @@ final class Exchange {
         long held = renewal && store.get().queue != null ? HELD_POLL : 0;
         List<URI> untried = addresses.untried(store.get());
         boolean hasReachedServer = hasReachedServer();
-        var search = new Routes.Search(addresses.all(store.get()), hasReachedServer || settings.ephemeral());
+        var search = new Routes.Search(addresses.all(store.get()), hasReachedServer || settings.isBatchJob());
         silence.awaitResponse(untried.get(0), held, store.time());
         Race.Finish finish = http.post(
                 new Http.Request(request.json().bytes(), untried, search, hasReachedServer, tls, time, forTime, held));

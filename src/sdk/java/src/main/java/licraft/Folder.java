@@ -15,8 +15,12 @@ import java.util.regex.Pattern;
 /** The files of an agent. Each lock has a file that nobody reads or replaces, and readers keep no file open. */
 final class Folder {
     static final String STATE = "state.json";
-    private static final Pattern OWN_FILE =
-            Pattern.compile("state\\.json|\\.state\\.json.*\\.new|lock|mutex|turn|leases|process-\\d+(\\.lock)?");
+    /** The one run that may use the borrowed licenses of a directory locks this file. */
+    static final String RUN_LOCK = "run.lock";
+    /** With a number, the directory of a run that has borrowed. */
+    static final String BORROWER = "borrowed-";
+    private static final Pattern OWN_FILE = Pattern.compile("state\\.json|\\.state\\.json.*\\.new|lock|mutex|turn"
+            + "|leases|process-\\d+(\\.lock)?|run\\.lock|borrowed-\\d+");
 
     final Path path;
     final Path state;

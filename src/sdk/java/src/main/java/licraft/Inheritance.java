@@ -3,6 +3,7 @@ package licraft;
 import java.io.File;
 import java.nio.file.Path;
 import java.security.GeneralSecurityException;
+import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.HashMap;
 import java.util.List;
@@ -10,11 +11,12 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.TreeMap;
+import java.util.stream.Stream;
 import licraft.Builder.Settings;
 import licraft.SeatFile.Seat;
 import licraft.Status.License;
 
-/** The seats that {@code licraft agent run} hands down to the processes of its job. */
+/** The seats that {@code licraft agent run} hands down to the processes of its job, and a run to nested checkouts. */
 final class Inheritance {
     private static final String VARIABLE = "LICRAFT_SEATS";
 
@@ -22,6 +24,7 @@ final class Inheritance {
     private final Timekeeper clock;
     private final Map<String, Verified> verified = new HashMap<>(); // by path
     private volatile List<String> paths;
+    private volatile List<Offer> offers;
     private String failure;
     private int outerJobs;
 
@@ -33,6 +36,7 @@ final class Inheritance {
         // Windows has no `licraft agent run`, so a value there was copied from another host.
         String value = Host.IS_WINDOWS ? "" : System.getenv().getOrDefault(VARIABLE, "");
         paths = Arrays.stream(value.split(File.pathSeparator)).filter(path -> !path.isEmpty()).toList();
+        offers = settings.role().enclosing();
     }
 
     /** What the product must still request itself. */
@@ -40,6 +44,16 @@ final class Inheritance {
         List<Seat> seats = seats(s);
         // A smaller count would return a borrowed seat.
         return licenses.map(tag -> licenses.get(tag) - total(seats, tag, 0)).union(licenses.intersection(s.borrowed()));
+    }
+
+    /** The tags that a checkout needs and does not inherit. */
+    List<String> runLicenses(State s) {
+        return List.copyOf(subtractFrom(settings.role().licenses(), s).byTag().keySet());
+    }
+
+    Stream<Proof> proofs(String tag, State s) {
+        return seats(s).stream().filter(seat -> seat.license().tag().equals(tag)).map(Seat::proof)
+                .filter(Objects::nonNull);
     }
 
     long addTo(long own, String tag, State s) {
@@ -69,14 +83,15 @@ final class Inheritance {
         return Optional.ofNullable(failure);
     }
 
-    /** The number of jobs around this process. It drops when one ends. */
+    /** The number of jobs and checkouts around this one. It drops when one ends. */
     synchronized int outerJobs(State s) {
         readAll(s);
-        return outerJobs;
+        return outerJobs + (int) offers.stream().filter(Offer::isOpen).count();
     }
 
     void close() {
         paths = List.of();
+        offers = List.of();
     }
 
     private static long total(List<Seat> seats, String tag, long own) {
@@ -93,8 +108,11 @@ final class Inheritance {
     }
 
     private List<Seat> seats(State s) {
-        if (paths.isEmpty()) return List.of();
-        return readAll(s).values().stream().flatMap(file -> file.seats(settings, clock, s.newest).stream()).toList();
+        if (paths.isEmpty() && offers.isEmpty()) return List.of();
+        var seats = new ArrayList<Seat>();
+        for (SeatFile file : readAll(s).values()) seats.addAll(file.seats(settings, clock, s.newest));
+        for (Offer offer : offers) seats.addAll(offer.seats(settings, s));
+        return seats;
     }
 
     /** One file for each other instance. */
@@ -111,22 +129,12 @@ final class Inheritance {
                 if (file != null && !file.isOuter()) continue;
                 outerJobs++;
                 boolean isOfOtherInstance = file != null && !file.instance.equals(s.instance());
-                if (isOfOtherInstance && isSameVendor(file, s) && file.isFor(settings, s)) files.put(file.instance, file);
+                if (isOfOtherInstance && file.isFor(settings, s)) files.put(file.instance, file);
             } catch (LicenseException | Failure | GeneralSecurityException | IllegalArgumentException e) {
                 failure = "The seats in " + path + " (" + VARIABLE + ") cannot be used: " + e.getMessage();
             }
         }
         return files;
-    }
-
-    /**
-     * Vendors can use the same tags. A file is verified against any root until the product has pinned its own, so until
-     * then the mark of its token tells the vendor.
-     */
-    private boolean isSameVendor(SeatFile file, State s) {
-        if (settings.root() != null || s.root != null) return true;
-        String mark = ConnectionString.markIn(settings.token());
-        return mark == null || mark.equals(file.vendorMark());
     }
 
     /** Null for a job without seats. */

@@ -9,25 +9,27 @@ public final class LicenseException extends Exception {
     private final String code;
     private final DenialCause denialCause; // null unless a license is denied
     private final boolean needsConnection;
+    private final boolean isRefusal;
 
     LicenseException(String code, String message) {
         this(code, message, null);
     }
 
     LicenseException(String code, String message, Throwable cause) {
-        this(code, message, cause, null, false);
+        this(code, message, cause, null, false, false);
     }
 
     private LicenseException(String code, String message, Throwable cause, DenialCause denialCause,
-            boolean needsConnection) {
+            boolean needsConnection, boolean isRefusal) {
         super(message, cause);
         this.code = code;
         this.denialCause = denialCause;
         this.needsConnection = needsConnection;
+        this.isRefusal = isRefusal;
     }
 
     static LicenseException denied(String code, String message, Optional<DenialCause> cause) {
-        return new LicenseException(code, message, null, cause.orElse(null), false);
+        return new LicenseException(code, message, null, cause.orElse(null), false, true);
     }
 
     /** A checkout's denial. It is for the product's user, who can neither buy nor configure licenses. */
@@ -45,7 +47,7 @@ public final class LicenseException extends Exception {
     }
 
     static LicenseException noConnection(String message) {
-        return new LicenseException("invalid", message, null, null, true);
+        return new LicenseException("invalid", message, null, null, true, false);
     }
 
     static LicenseException closed() {
@@ -58,7 +60,12 @@ public final class LicenseException extends Exception {
 
     /** A stored failure, with the stack of the caller. */
     LicenseException again() {
-        return new LicenseException(code, getMessage(), getCause(), denialCause, needsConnection);
+        return new LicenseException(code, getMessage(), getCause(), denialCause, needsConnection, isRefusal);
+    }
+
+    /** Whether the server has refused the request, or a license is denied. Some codes are also the agent's own. */
+    boolean isRefusal() {
+        return isRefusal;
     }
 
     /** Whether the same call can succeed later, without a change by anybody. */

@@ -12,6 +12,7 @@ import java.util.Date;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.regex.Pattern;
 import java.util.stream.LongStream;
 import licraft.Crypto.Jws;
@@ -153,6 +154,13 @@ final class Proof {
         if (maintenanceUntil == null) return true;
         if (releaseDate == null) return !"required".equals(attributes.get(RELEASE_DATE_ATTRIBUTE));
         return releaseDate.compareTo(maintenanceUntil) <= 0;
+    }
+
+    /** The denial of a version that was released after the maintenance ended. The server words it alike. */
+    Optional<String> maintenanceDenial(String tag, String releaseDate) {
+        if (releaseDate == null || isMaintained(releaseDate)) return Optional.empty();
+        return Optional.of("This version was released on " + releaseDate + ", but the maintenance of \"" + tag
+                + "\" ended on " + maintenanceUntil + "; use an older version, or renew the maintenance.");
     }
 
     /** Compares as if both had zeros at their end. */

@@ -4,7 +4,7 @@ import java.util.function.Consumer;
 
 /** The calls that change the claim of this process. Each has a shortcut that needs neither a turn nor a server. */
 record Requests(Store store, Rules rules, Engine engine, Inheritance inheritance) {
-    /** Makes a job register with its next request. */
+    /** Makes a job register with its next request. The token is null for a run of a registered product. */
     void prepareRegistration(String token) throws LicenseException {
         if (store.get().instance() == null && store.get().registering.isEmpty()) store.commit(s -> rules.register(s, token));
     }

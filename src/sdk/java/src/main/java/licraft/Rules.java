@@ -10,6 +10,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
+import java.util.TreeSet;
 import java.util.concurrent.ThreadLocalRandom;
 import licraft.Builder.Settings;
 import licraft.Exchange.Reply;
@@ -21,13 +22,12 @@ record Rules(Settings settings) {
 
     void register(State s, String token) {
         if (settings.ephemeral()) s.jobToken = token;
-        settings.ca().restore(s);
+        if (token != null) settings.ca().restore(s);
         if (s.key.isEmpty()) s.key = Crypto.newKey();
         // After an open renew-id, the server has one of two keys. The request proves both.
         Json newKey = s.open.has("new_key") ? s.open.object("new_key") : null;
         byte[] csr = Crypto.csr(newKey == null ? s.key : newKey);
-        Json former = newKey == null ? null
-                : Json.of("jwk", Crypto.jwk(s.key), "signature", Crypto.encode(Crypto.sign(s.key, csr)));
+        Json former = newKey == null ? null : Crypto.proofOfKey(s.key, csr);
         s.registering = Json.of("body", registration(s, csr).with("token", token, "former_key", former),
                 "new_key", newKey);
         s.leases = Map.of();
@@ -237,9 +237,11 @@ record Rules(Settings settings) {
     private void registered(State s, Answer answer) {
         Json body = answer.body();
         Json request = s.registering.object("body");
-        boolean restored = !request.has("token");
+        boolean restored = request.has("certificate");
         boolean hasCarried = Carried.isOpen(s, settings);
-        if (!restored) s.registeredWith = registrationHash(request.text("token"), request.objects("devices"));
+        if (request.has("token")) {
+            s.registeredWith = registrationHash(request.text("token"), request.objects("devices"));
+        }
         // A restored server can give the old id to a new instance.
         boolean same = body.is("repeated", true) && body.is("instance", s.instance())
                 && answer.account().equals(s.account) && !restored;
@@ -281,6 +283,7 @@ record Rules(Settings settings) {
         s.told = s.open.object("release");
         s.returned = s.open.has("returns");
         boolean renewal = s.pendingType().equals("renew-authorization");
+        learnRunTags(s, body);
         overtake(s);
         // After a restore of either side, the server can renew other counts than the product has.
         s.askAgain = renewal && !Counts.of(body.objects("licenses")).equals(Counts.of(s.licenses()));
@@ -300,6 +303,13 @@ record Rules(Settings settings) {
             startLeases(s, sent);
             Waits.placed(s, body.number("place", 0), s.seatKey == null ? sent + 1000 : sent);
         }
+    }
+
+    private static void learnRunTags(State s, Json response) {
+        var tags = new TreeSet<>(s.runTags);
+        for (Json requested : s.open.object("body").objects("licenses")) tags.remove(requested.text("tag"));
+        tags.addAll(response.list("by_run", String.class));
+        s.runTags = List.copyOf(tags);
     }
 
     /** Spreads the contacts of many products, but not beyond the end of a license: it may have been renewed. */

@@ -1,6 +1,5 @@
 package licraft;
 
-import static java.nio.charset.StandardCharsets.UTF_8;
 import static licraft.Failure.require;
 
 import java.security.GeneralSecurityException;
@@ -24,8 +23,13 @@ final class SeatFile {
     private final Keeper keeper; // older wrappers write neither of these: null, and empty
     private final Json identity;
 
-    /** An inherited license, and the highest count that its proof allows. */
-    record Seat(Status.License license, long limit) {}
+    /** An inherited license, its proof or null, and the highest count that the proof allows. */
+    record Seat(Status.License license, Proof proof, long limit) {
+        static Seat of(Json license, Proof proof, long held, Settings settings, long now, long wall) {
+            var verdict = new Verdict(license, proof, settings, now, wall);
+            return new Seat(verdict.shown(held), proof, proof == null ? Long.MAX_VALUE : proof.limit(now));
+        }
+    }
 
     /** The root is null if the product has none yet. */
     SeatFile(Json file, String root, long boot) throws Failure, GeneralSecurityException {
@@ -52,19 +56,10 @@ final class SeatFile {
         return keeper == null || keeper.isAncestor();
     }
 
-    /** The server's rules must decide on a process that names another user, label or token than its job. */
+    /** Whether the product with these settings and this state may use the seats. */
     boolean isFor(Settings settings, State s) {
-        if (identity.isEmpty()) return true;
-        String user = settings.names().configuredUser();
-        String token = s.jobToken == null ? settings.token() : s.jobToken;
-        List<String> hashes = identity.list("tokens", String.class);
-        return (user == null || user.equalsIgnoreCase(identity.text("user")))
-                && (!settings.hasOwnLabel() || identity.is("label", settings.label()))
-                && (token == null || hashes.contains(Crypto.hash(("seats:" + token).getBytes(UTF_8))));
-    }
-
-    String vendorMark() {
-        return ConnectionString.markOf(Answer.rootOf(response.chain()));
+        return Heirs.hasVendor(Answer.rootOf(response.chain()), settings, s)
+                && Heirs.hasIdentity(identity, settings, s);
     }
 
     private long time(long boot) {
@@ -79,9 +74,7 @@ final class SeatFile {
             String tag = license.text("tag");
             var lease = new State.Lease(seats.get(tag), leaseStart, license.number("lease_seconds") * 1000);
             long held = isValid && lease.validAt(boot) ? lease.count() : 0;
-            Proof proof = response.proofs().get(tag);
-            var verdict = new Verdict(license, proof, settings, now, clock.wall());
-            return new Seat(verdict.shown(held), proof == null ? Long.MAX_VALUE : proof.limit(now));
+            return Seat.of(license, response.proofs().get(tag), held, settings, now, clock.wall());
         }).toList();
     }
 }

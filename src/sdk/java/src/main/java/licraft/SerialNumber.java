@@ -28,6 +28,10 @@ final class SerialNumber {
         String prefix = settings.pid() + "\n";
         return s.links.texts().keySet().stream().filter(name -> name.startsWith(prefix)).sorted().findFirst()
                 .map(name -> name.substring(prefix.length()))
-                .orElseGet(() -> HexFormat.of().toHexDigits(new SecureRandom().nextLong()));
+                .orElseGet(SerialNumber::random);
+    }
+
+    static String random() {
+        return HexFormat.of().toHexDigits(new SecureRandom().nextLong());
     }
 }

@@ -51,6 +51,7 @@ final class State {
     boolean askAgain; // the server may not know what the product wants
     boolean returned; // the seats were given back; the next start takes them again
     long limit; // the end of ordinary licenses, while a request to borrow has no answer
+    List<String> runTags; // the licenses that were counted by run when the product last requested them
 
     List<Json> records;
     Json recordsUdi;
@@ -119,6 +120,7 @@ final class State {
         askAgain = j.is("ask_again", true);
         returned = j.is("returned", true);
         limit = j.number("limit", NEVER);
+        runTags = j.list("run_tags", String.class);
         records = j.objects("records");
         recordsUdi = j.object("records_udi");
         sequence = j.number("sequence", 0);
@@ -135,7 +137,7 @@ final class State {
                 "sequence", sequence, "reported", reported, "report_at", reportAt, "signed", signed, "told", told,
                 "returned", returned, "serial", serial, "registered_with", registeredWith, "server", server,
                 "login", login, "never_had_host", neverHadHost, "learned_ca", learnedCa, "addresses", addresses,
-                "has_own_serial", hasOwnSerial);
+                "has_own_serial", hasOwnSerial, "run_tags", runTags.isEmpty() ? null : runTags);
     }
 
     State copy() {
@@ -144,6 +146,13 @@ final class State {
         copy.proofs = proofs;
         copy.ends = ends;
         return copy;
+    }
+
+    /** The first state of a run of this product: its time, its server and what it trusts. */
+    State forRun() {
+        return new State(Json.of("wall", wall, "set_back", setBack, "offset", offset, "newest", newest, "root", root,
+                "account", account, "chain", chain, "server", server, "addresses", addresses, "learned_ca", learnedCa,
+                "login", login, "never_had_host", true));
     }
 
     /** Takes the fields that do not follow from the state file. */
@@ -229,6 +238,16 @@ final class State {
 
     Counts borrowed() {
         return Counts.of(licenses().stream().filter(license -> license.has("borrowed_until")).toList());
+    }
+
+    /** Without those whose borrowed time has ended. */
+    Counts borrowedAt(long now) {
+        return Counts.of(licenses().stream().filter(license -> license.number("borrowed_until", 0) > now).toList());
+    }
+
+    /** Whether a license is borrowed, or a request to borrow has no response. */
+    boolean mayHaveBorrowed(long now) {
+        return !borrowedAt(now).isEmpty() || limit != NEVER && now < limit;
     }
 
     Counts withoutLease() {

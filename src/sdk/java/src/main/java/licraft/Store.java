@@ -30,7 +30,7 @@ final class Store {
     private final SharedLeases leases;
     private final Processes processes;
     private final Turn turn;
-    private volatile State state = new State(Json.EMPTY);
+    private volatile State state;
     private volatile boolean closed;
     private volatile LicenseException readFailure; // these three are null if all is well
     private volatile LicenseException joinFailure;
@@ -43,8 +43,9 @@ final class Store {
         void run() throws LicenseException;
     }
 
-    /** It fails only if there is no state to go on with. */
-    Store(Path path, Timekeeper clock, Settings settings, Silence silence) throws LicenseException {
+    /** It fails only if there is no state to go on with. Of the first state, a directory keeps what is not stored. */
+    Store(Path path, Timekeeper clock, Settings settings, Silence silence, State first) throws LicenseException {
+        state = first;
         this.silence = silence;
         this.clock = clock;
         this.settings = settings;
@@ -54,6 +55,7 @@ final class Store {
         processes = new Processes(folder, clock, settings);
         turn = new Turn(folder, clock, failure -> writeFailure = failure);
         if (settings.ephemeral()) {
+            clock.resume(first, first);
             settings.names().adoptLogin(state);
             return;
         }
@@ -71,7 +73,7 @@ final class Store {
     private void open() throws LicenseException {
         state = Objects.requireNonNullElse(load(), state);
         SerialNumber.choose(state, settings);
-        state.claim = Claim.implicit(state.requested());
+        if (state.claim.isImplicit()) state.claim = Claim.implicit(state.requested());
         join();
         if (!readsOnly() && (state.peers.isEmpty() || !file.isKnown())) {
             // A restored directory can have leases of seats that are free. So a process that is alone takes none.
