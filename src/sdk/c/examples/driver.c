@@ -38,7 +38,7 @@ static FILE *open_file(const char *path, const char *mode) {
 
 static licraft_agent *agent, *checkout;
 static const char *settings[64];
-static char value[1024], answer[1 << 21];
+static char directory[4096], value[1024], answer[1 << 21];
 
 static void shifted(void *path, licraft_now *now) {
     long long wall, uptime, boot;
@@ -57,13 +57,22 @@ static const char *const causes[] = {
     [LICRAFT_CAUSE_BUSY] = "busy",
 };
 
+static licraft_agent *check_out(const licraft_license *counts, size_t length, uint64_t wait_ms) {
+    return licraft_checkout(strcmp(directory, "-") ? directory : NULL, settings, counts, length, wait_ms);
+}
+
 static licraft_result run(char **words, const licraft_license *counts, size_t length, uint32_t flags) {
 #define IS(name) (strcmp(words[0], name) == 0)
     if (IS("register")) return licraft_register(agent, words[1] ? words[1] : "", flags);
     if (IS("checkout")) {
-        const char *folder = strcmp(words[1], "-") ? words[1] : NULL;
-        checkout = licraft_checkout(folder, settings, counts, length, strtoull(words[2], NULL, 10));
+        snprintf(directory, sizeof directory, "%s", words[1]);
+        checkout = check_out(counts, length, strtoull(words[2], NULL, 10));
         return checkout ? LICRAFT_OK : LICRAFT_ERROR;
+    }
+    if (IS("nested")) {
+        licraft_agent *nested = check_out(counts, length, 0);
+        if (!nested) return LICRAFT_ERROR;
+        licraft_close(nested);
     }
     if (IS("ensure")) return licraft_ensure(checkout);
     if (IS("checkout-borrow")) return licraft_checkout_borrow(checkout, atoi(words[1]));

@@ -15,6 +15,7 @@ settings["require_proof"] = settings.get("require_proof") == "true"
 settings["ephemeral"] = settings.get("ephemeral") == "true"
 for flag in settings.keys() & {"enforce", "send_login_name", "send_host_name"}:
     settings[flag] = settings[flag] == "true"
+checkout_options: dict[str, Any] = settings | {"timeout": timeout, "server_wait": server_wait}
 scope = AsyncExitStack()
 checkouts: list[licraft.Checkout] = []
 errors: list[licraft.Error] = []
@@ -31,10 +32,12 @@ async def command(agent: licraft.AsyncAgent, words: list[str]) -> object:
         case ["register", *rest]:
             await agent.register(*rest)
         case ["checkout", folder, ms, *_]:
-            options = settings.copy()
-            options.update(folder="" if folder == "-" else folder, timeout=timeout, wait=int(ms) / 1000)
-            checkout = licraft.Checkout(counts, server_wait=server_wait, **options)
+            checkout_options["folder"] = "" if folder == "-" else folder
+            checkout = licraft.Checkout(counts, wait=int(ms) / 1000, **checkout_options)
             checkouts.append(await scope.enter_async_context(checkout))
+        case ["nested", *_]:
+            async with licraft.Checkout(counts, wait=0, **checkout_options):
+                pass
         case ["ensure"]:
             await checkouts[-1].ensure_async()
         case ["checkout-borrow", days]:

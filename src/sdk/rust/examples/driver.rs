@@ -1,6 +1,8 @@
 //! The driver for the conformance run; see `src/sdk/conformance/README.md`.
 
 use licraft_client::{AgentError, Call, Checkout, Client, DenialCause, LicenseCount, Now, Setup, now};
+use std::path::PathBuf;
+use std::time::Duration;
 
 type Result<T> = std::result::Result<T, Box<dyn std::error::Error>>;
 
@@ -19,14 +21,16 @@ fn main() -> Result<()> {
     let setup = Setup::parse(args.iter().map(String::as_str))?;
     let client = Client::open_at(folder.as_ref(), setup.clone(), Box::new(clock))?;
     let mut checkout = None;
+    let mut directory = None;
     let mut error_cause = None;
     let mut needs_connection = false;
     for line in std::io::stdin().lines() {
         let line = line?;
         let words: Vec<_> = line.split_whitespace().collect();
         let result = match words[..] {
-            ["checkout" | "checkout-borrow" | "notices" | "held" | "ensure" | "idle" | "reclaimed" | "checkin", ..] => {
-                scoped(&mut checkout, &setup, &words)
+            ["checkout" | "nested" | "checkout-borrow", ..]
+            | ["notices" | "held" | "ensure" | "idle" | "reclaimed" | "checkin"] => {
+                scoped(&mut checkout, &mut directory, &setup, &words)
             }
             ["error-cause"] => Ok(cause_name(error_cause)),
             ["needs-connection"] => Ok(needs_connection.to_string()),
@@ -48,12 +52,20 @@ fn cause_name(cause: Option<DenialCause>) -> String {
     cause.map_or("", DenialCause::as_str).into()
 }
 
-fn scoped(checkout: &mut Option<Checkout>, setup: &Setup, words: &[&str]) -> Result<String> {
+fn scoped(
+    checkout: &mut Option<Checkout>,
+    directory: &mut Option<PathBuf>,
+    setup: &Setup,
+    words: &[&str],
+) -> Result<String> {
     match words {
         ["checkout", folder, ms, rest @ ..] => {
-            let folder = (*folder != "-").then(|| folder.as_ref());
-            let wait = std::time::Duration::from_millis(ms.parse()?);
-            *checkout = Some(Checkout::new(folder, setup.clone(), counts(rest)?, wait)?);
+            *directory = (*folder != "-").then(|| PathBuf::from(folder));
+            let wait = Duration::from_millis(ms.parse()?);
+            *checkout = Some(Checkout::new(directory.as_deref(), setup.clone(), counts(rest)?, wait)?);
+        }
+        ["nested", rest @ ..] => {
+            drop(Checkout::new(directory.as_deref(), setup.clone(), counts(rest)?, Duration::ZERO)?)
         }
         ["held"] => return Ok(checkout.as_ref().is_some_and(Checkout::is_held).to_string()),
         ["ensure"] => checkout.as_ref().ok_or("no checkout")?.ensure()?,
@@ -75,7 +87,7 @@ fn command(client: &Client, words: &[&str]) -> Result<String> {
         ["place"] => client.status().place.unwrap_or_default().to_string(),
         [verb @ ("queue" | "wait"), ms, rest @ ..] => {
             let join = if *verb == "wait" { Client::wait } else { Client::queue };
-            join(client, counts(rest)?, std::time::Duration::from_millis(ms.parse()?)).map(|()| String::new())?
+            join(client, counts(rest)?, Duration::from_millis(ms.parse()?)).map(|()| String::new())?
         }
         ["outage"] => client.status().outage.unwrap_or_default(),
         ["state"] => client.status().state.into(),

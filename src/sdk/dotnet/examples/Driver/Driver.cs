@@ -11,6 +11,9 @@ internal sealed class Driver(Settings settings) : IAsyncDisposable
     private readonly Stack<Checkout> _checkouts = new();
     private LicraftException? _lastError;
 
+    /// <summary>The state directory and the async flow of the last checkout.</summary>
+    private (string? Directory, ExecutionContext? Flow) _outer;
+
     public async Task<string> RespondAsync(string[] words)
     {
         try
@@ -72,6 +75,10 @@ internal sealed class Driver(Settings settings) : IAsyncDisposable
                 TimeSpan wait = Settings.Milliseconds(ms);
                 CheckoutOptions options = settings.ForCheckout(directory == "-" ? null : directory, wait);
                 _checkouts.Push(await Checkout.AcquireAsync(Counts(pairs), options));
+                _outer = (options.StateDirectory, ExecutionContext.Capture());
+                break;
+            case ["nested", .. var pairs]:
+                await NestAsync(Counts(pairs));
                 break;
             case ["idle"]:
                 _checkouts.Peek().Idle();
@@ -123,6 +130,14 @@ internal sealed class Driver(Settings settings) : IAsyncDisposable
         ["report", .. var token] => _agent.ExportReportAsync(token.FirstOrDefault()),
         _ => throw new FormatException($"unknown export: {string.Join(' ', words)}"),
     };
+
+    private async Task NestAsync(Dictionary<string, long> licenses)
+    {
+        // Each command has an async flow of its own.
+        ExecutionContext.Restore(_outer.Flow ?? throw new FormatException("there is no checkout"));
+        Checkout nested = await Checkout.AcquireAsync(licenses, settings.ForCheckout(_outer.Directory, TimeSpan.Zero));
+        await nested.DisposeAsync();
+    }
 
     private Task MeasureAsync(string pair, string seconds)
     {
