@@ -1,7 +1,7 @@
 //! One driver, one server, and the steps of which scenarios are made.
 
 use crate::network::{Heard, Inbox, Port, Post};
-use crate::server::{Reply, Server, TOKEN, leaf};
+use crate::server::{JOB_TOKEN, Reply, Server, TOKEN, leaf};
 use agent::message::{JOSE_JSON, PATHS, SHA256};
 use agent::renewal::SeatKey;
 use anyhow::{Context, Result, bail, ensure};
@@ -34,6 +34,14 @@ pub(crate) struct Sent {
     pub is_repeat: bool,
 }
 
+impl Sent {
+    /// Whether it is the registration of a job that has no token for jobs.
+    fn registers_run(&self) -> bool {
+        let is_job = self.payload["type"] == "register" && self.payload["ephemeral"] == true;
+        is_job && self.payload["run_licenses"].is_array() && self.payload["token"] != JOB_TOKEN
+    }
+}
+
 struct Process(Child);
 
 impl Drop for Process {
@@ -64,7 +72,7 @@ pub(crate) struct Run {
     inbox: Inbox,
     heard: Receiver<Heard>,
     deadline: Instant,
-    /// The payloads since the start of the last command, or of [`Self::settle`].
+    /// The payloads since the start of the last command, or of [`Self::settle`], except the refused registrations of runs.
     pub seen: Vec<Value>,
     pub connects: Vec<Head>,
     /// The body that has come with each nonce.
@@ -407,6 +415,11 @@ impl Run {
         let answer = reply.json();
         let code = answer["code"].as_str().or(answer["type"].as_str()).unwrap_or_default();
         self.note(format!("  server: {code}"));
+        // A checkout cannot know beforehand that none of its licenses is counted by run.
+        if code == "invalid" && sent.registers_run() {
+            self.seen.retain(|payload| *payload != sent.payload);
+            return Ok(reply);
+        }
         let malformed = [
             "malformed-request",
             "unsupported-protocol",

@@ -52,7 +52,8 @@ VENDOR_ROOT = (work / "central/vendor-root.pem").read_text()
 tasks = [1, 2]
 has_work, solve_next = tasks.__len__, tasks.pop
 exec((work / "guide.py").read_text())
-assert not tasks and len(list(work.glob(".local/state/licraft/SOLVER@*/agent.json"))) == 1
+# CONSOLE is counted by run, so only the run that has borrowed it needed the default directory.
+assert not tasks and len(list(work.glob(".local/state/licraft/SOLVER@*/borrowed-1/agent.json"))) == 1
 with licraft.Agent("~/.direct", root=VENDOR_ROOT, pid="GUIDE", software_version="1"):
     assert (work / ".direct").is_dir()
 

@@ -63,7 +63,7 @@ def main(directory: Path) -> None:
     assert greeted.is_set(), "the product started no handshake"
     assert not leaked.is_set(), "the product sent a request to the wrong server"
     assert product.returncode != 0 and b"certificate" in product.stderr, "the product did not report the reason"
-    assert any(state.iterdir()), "the state directory is empty"
+    assert not state.exists(), "the product has made a state directory before it knew that it needs one"
     print("The product rejected the certificate.")
 
 
