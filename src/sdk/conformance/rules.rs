@@ -18,12 +18,15 @@ mod race;
 mod requests;
 mod returns;
 mod rotation;
+mod runs;
 mod start;
 mod state;
 mod terms;
 mod time;
 mod trust;
+mod users;
 mod variables;
+mod versions;
 
 use crate::{Rule, Run};
 use license::Millis;
@@ -65,6 +68,9 @@ pub fn rules() -> Vec<Rule> {
         outage::RULES,
         returns::RULES,
         desktop::RULES,
+        runs::RULES,
+        versions::RULES,
+        users::RULES,
     ]
     .concat()
 }

@@ -6,7 +6,8 @@ use anyhow::{Context, Result, bail, ensure};
 use ledger::{Ledger, MemoryLedger};
 use license::{
     AccountId, AccountKeys, AccountRequest, Billing, CaLink, ClusterCa, Command, Entitlement, MAX_FORMER_CAS, Member,
-    Meter, Millis, Outcome, OverUse, Policy, Resealed, Role, ServerCertificate, State, Term, Token, User,
+    Meter, Millis, Outcome, OverUse, Policy, Receipts, Resealed, Role, ServerCertificate, State, Term, TermEnds, Token,
+    User,
 };
 use pki::PkiError;
 use pki::ca::{Authority, Leaf, Purpose, csr};
@@ -243,6 +244,28 @@ impl Server {
         })
     }
 
+    /// The vendor adds these licenses to the usual ones, or changes them, and the server synchronizes.
+    pub(crate) fn sell(&mut self, more: Vec<Entitlement>) -> Result<()> {
+        let account = self.account;
+        let entitlements = [entitlements(), more].concat();
+        self.signer.proofs = Vendor::new(&self.root, &central())?.proves_all(account.0, &entitlements)?;
+        let Proofs { chain, licenses } = self.signer.proofs.clone();
+        let seq = must(&self.memory, Command::BeginSync { account })?;
+        let complete = Command::CompleteSync {
+            account,
+            seq,
+            entitlements,
+            response: pki::random::bytes(),
+            signed: None,
+            certified: None,
+            receipts: Receipts::default(),
+            proofs: license::Proofs { chain, licenses },
+            term_ends: TermEnds::default(),
+            lost_after: None,
+        };
+        must(&self.memory, complete).map(drop)
+    }
+
     /// Another node takes over, with this state.
     pub fn continue_from(&mut self, state: Arc<State>) {
         self.memory.replace(state);
@@ -332,14 +355,17 @@ fn entitlements() -> Vec<Entitlement> {
         ("VIEWER", Policy { lease_seconds: LEASE / 1_000, ..Policy::default() }),
         ("TRAFFIC", Policy { meter: Some(meter), ..Policy::default() }),
     ];
-    policies
-        .map(|(tag, policy)| Entitlement {
-            tag: tag.into(),
-            name: tag.into(),
-            export_controlled: false,
-            terms: vec![Term { quantity: 10, start: Millis(0), end: None, billing: Billing::Prepaid, series: 0 }],
-            covered_by: Vec::new(),
-            policy,
-        })
-        .into()
+    policies.map(|(tag, policy)| entitlement(tag, 10, policy)).into()
+}
+
+/// A perpetual license.
+pub(crate) fn entitlement(tag: &str, quantity: u64, policy: Policy) -> Entitlement {
+    Entitlement {
+        tag: tag.into(),
+        name: tag.into(),
+        export_controlled: false,
+        terms: vec![Term { quantity, start: Millis(0), end: None, billing: Billing::Prepaid, series: 0 }],
+        covered_by: Vec::new(),
+        policy,
+    }
 }

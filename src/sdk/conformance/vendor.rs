@@ -52,17 +52,18 @@ impl Vendor {
         self.signs_each(typ, [("BASE".to_owned(), payload.clone())])
     }
 
-    /// The proofs of an account that has 10 of each of these licenses for ever.
+    /// The proofs of an account that has these licenses for ever.
     pub fn proves_all(&self, account: u64, licenses: &[Entitlement]) -> Result<Proofs> {
         let now = machine::now();
         let claim = |license: &Entitlement| {
+            let quantity: u64 = license.terms.iter().map(|term| term.quantity).sum();
             json!({
                 "account": format!("licraft:account:{account}"),
                 "tag": license.tag,
                 "issued": now.0,
                 "expires": now.plus(180 * Millis::DAY).0,
                 "policy": license.policy,
-                "terms": [{"quantity": 10, "start": 0, "end": null}],
+                "terms": [{"quantity": quantity, "start": 0, "end": null}],
             })
         };
         self.signs_each(PROOF_TYP, licenses.iter().map(|license| (license.tag.clone(), claim(license))))

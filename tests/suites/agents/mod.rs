@@ -92,7 +92,7 @@ const BINDING_RULES: &str = "addresses.learned,addresses.standby,basics,calls,ch
     disk.read-only,inherit.use,processes,proofs.required,proofs.root,reports.keep,seats.key,seats.reboot,\
     terms.valid-until,\
     terms.version,environment.foreign,environment.proxy,identity.private,idle.job,outage.server-wait,outage.status,\
-    return.denied,return.lease,desktop.directory,desktop.unconnected";
+    return.denied,return.lease,desktop.directory,desktop.unconnected,runs";
 
 /// For C, which wraps the core in Rust, and for .NET and Python, which wrap C. In CI, `rust_conforms` has the other
 /// rules.

@@ -222,19 +222,18 @@ class Library(Case):
         names = [re.match("invalid: .*`(.*)`", error)[1] for error in errors]
         self.assertEqual(names, ["user", "licenses[].tag", "licenses", "agent", "token"])
 
-    def test_terminated_process_leaves_its_seat_to_the_next_start(self) -> None:
-        for _ in range(2):
+    def test_terminated_process_keeps_its_seat_for_the_lease(self) -> None:
+        for runs in 1, 2:
             self.finish(self.paused_host("terminate", self.folder, "started"))
-            self.assertEqual([seat["count"] for seat in self.seats()], [1])
+            self.assertEqual([seat["count"] for seat in self.seats()], [1] * runs)
 
     def test_unload_without_checkout(self) -> None:
         self.run_program(*HOST, "unload-without-checkout", self.folder)
 
     def test_unload_during_checkout(self) -> None:
         host = self.paused_host("unload-during-checkout", self.folder, "unloaded")
-        turn = on_linux(self.folder) / "turn"
-        before = turn.read_bytes()
-        until("a renewal", lambda: turn.read_bytes() != before)
+        # A run writes no file, so only a seat that outlasts its lease shows a renewal. The host checks that it has one.
+        time.sleep(self.seats()[0]["leaseSeconds"])
         self.finish(host)
         self.assertEqual(self.seats(), [])
 
