@@ -2,17 +2,15 @@
 
 use super::{DOTNET, binding_conforms, need_sdks, sh};
 use testkit::lab::succeeded;
-use testkit::pins::{FIRST_DAY, Site};
+use testkit::pins::Site;
 use testkit::{program, tools};
 
 const HOST: &str = "tests/runner/bin/dotnet";
 
-/// A server with 20 seats of `SEAT`.
+/// A server with 20 seats of `SEAT`, and 100 of `SOLVER`.
 fn site() -> Site {
     need_sdks();
-    let mut site = Site::new(program().as_ref());
-    site.play(FIRST_DAY);
-    site
+    super::runs::site()
 }
 
 #[test]
@@ -32,7 +30,7 @@ fn cancellation_disposal_and_events_are_safe() {
     let site = site();
     let connection = site.fill("$token.connection");
     let report = sh(&format!("{HOST} target/sdk/dotnet/bin/Tests/release/Tests.dll '{connection}'"));
-    assert!(report.contains("Passed: 14."), "{report}");
+    assert!(report.contains("Passed: 15."), "{report}");
 }
 
 #[test]

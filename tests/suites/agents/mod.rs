@@ -10,6 +10,7 @@ mod nested;
 mod orders;
 mod pins;
 mod releases;
+mod runs;
 mod systems;
 mod toolchains;
 mod waits;

@@ -8,13 +8,14 @@ use testkit::lab::succeeded;
 use testkit::pins::{FIRST_DAY, Site};
 use testkit::program;
 
-/// A server with 20 seats, and shell scripts that know `$RUN` and a token for jobs.
-struct Jobs {
-    site: Site,
-    connection: String,
+/// A server, and shell scripts that know `$RUN` and a connection string.
+pub(super) struct Jobs {
+    pub site: Site,
+    pub connection: String,
 }
 
 impl Jobs {
+    /// With 20 seats, and a token for jobs.
     fn new() -> Self {
         let mut site = Site::new(program().as_ref());
         site.play(FIRST_DAY);
@@ -29,26 +30,26 @@ impl Jobs {
         command
     }
 
-    fn code(&self, script: &str) -> Option<i32> {
+    pub fn code(&self, script: &str) -> Option<i32> {
         self.shell(script).status().unwrap().code()
     }
 
     /// A `cat` in the script runs until the result is dropped.
-    fn start(&self, script: &str) -> Running {
+    pub fn start(&self, script: &str) -> Running {
         Running(self.shell(script).stdin(Stdio::piped()).spawn().unwrap())
     }
 
-    fn line_in(&self, file: &str) -> String {
+    pub fn line_in(&self, file: &str) -> String {
         let read = || std::fs::read_to_string(self.site.path(file)).unwrap_or_default();
         until(file, || read().ends_with('\n'));
         read().trim().into()
     }
 
-    fn seats(&mut self) -> Vec<Value> {
+    pub fn seats(&mut self) -> Vec<Value> {
         self.site.json("seat list").as_array().unwrap().clone()
     }
 
-    fn end(&mut self, mut job: Running) {
+    pub fn end(&mut self, mut job: Running) {
         drop(job.0.stdin.take());
         until("the return of the seats", || self.seats().is_empty());
     }

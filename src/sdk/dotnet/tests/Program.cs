@@ -1,5 +1,6 @@
 // Tests what the conformance suite cannot see: cancellation, disposal, events and arguments. A test framework would
-// need a package registry. The optional argument is the connection string of a server with 20 unused seats of SEAT.
+// need a package registry. The optional argument is the connection string of a server with 20 unused seats of SEAT,
+// which are counted by instance, and 100 of SOLVER, which are counted by run.
 
 using System.Diagnostics;
 using Licraft.Tests;
@@ -25,6 +26,7 @@ if (args.Length > 0)
         ServerTests.DisposalCanRaceAnyCallOfACheckoutAsync,
         ServerTests.AHandlerCanThrowAndDisposeTheCheckoutAsync,
         ServerTests.BlockingCallsWorkOnAUiThreadAsync,
+        ServerTests.NestingFollowsTheAsyncFlowAsync,
     ]);
 }
 // A call that finishes in the background can outlast its test, and must still find its directory and its server.

@@ -129,6 +129,32 @@ internal static class ServerTests
         Expect.That(checkout.GetStatus().Licenses["SEAT"] is { Count: 1, LeaseRemaining.TotalSeconds: > 0 });
     });
 
+    public static async Task NestingFollowsTheAsyncFlowAsync(Fixture fixture)
+    {
+        // The pool has room for one such run.
+        var tokens = new Dictionary<string, long> { ["SOLVER"] = 60 };
+        CheckoutOptions options = fixture.Options("runs", TimeSpan.Zero);
+        async Task<Checkout> AcquireInOwnFlowAsync() => await Checkout.AcquireAsync(tokens, options);
+
+        await using (await Checkout.AcquireAsync(tokens, options))
+        {
+            await using Checkout nested = await Task.Run(() => Checkout.AcquireAsync(tokens, options));
+            Expect.That(nested.IsHeld);
+        }
+
+        // Neither is nested in the other, although both follow a disposed checkout.
+        await using (await AcquireInOwnFlowAsync())
+        {
+            await Expect.ThrowsAsync<LicenseDeniedException>(() => AcquireInOwnFlowAsync());
+        }
+
+        Task<Checkout>[] siblings = [Checkout.AcquireAsync(tokens, options), Checkout.AcquireAsync(tokens, options)];
+        await Task.WhenAny(Task.WhenAll(siblings));
+        Task<Checkout>[] granted = Array.FindAll(siblings, sibling => sibling.IsCompletedSuccessfully);
+        Expect.That(granted.Length == 1);
+        await (await granted[0]).ReleaseAsync();
+    }
+
     [MethodImpl(MethodImplOptions.NoInlining)]
     private static WeakReference<Checkout> Forget(Fixture fixture) =>
         new(Checkout.Acquire("SEAT", fixture.Options("forgotten")));
