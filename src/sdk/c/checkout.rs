@@ -9,8 +9,9 @@ use std::ptr::null_mut;
 use std::time::Duration;
 
 /// Registers, gets all of `licenses`, and waits up to `wait_ms` for seats and for the server. A thread renews them
-/// until licraft_close releases them. If `folder` is NULL, it uses the default directory, and with a token for jobs,
-/// none. Returns NULL after an error or a denial. The functions of a checkout are not in liblicraft_core.
+/// until licraft_close releases them. If `folder` is NULL, it uses the default directory. A job or run needs none. If a
+/// license is counted by run, each checkout holds its own seats, unless it starts while another one of its thread is
+/// open. Returns NULL after an error or a denial. The functions of a checkout are not in liblicraft_core.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn licraft_checkout(
     folder: *const c_char,

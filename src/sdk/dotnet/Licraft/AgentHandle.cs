@@ -32,10 +32,10 @@ internal sealed class AgentHandle() : SafeHandleZeroOrMinusOneIsInvalid(ownsHand
             directory, settings, context == 0 ? null : &ClockCallback.Run, context));
     }
 
-    public static AgentHandle StartCheckout(LicenseCounts licenses, CheckoutOptions options)
+    public static AgentHandle StartCheckout(LicenseCounts licenses, CheckoutOptions options, RunScope scope)
     {
         string? directory = options.FullStateDirectory();
-        string?[] settings = options.ToSettings();
+        string?[] settings = [$"scope={scope.Path}", .. options.ToSettings()];
         ulong waitMs = Arguments.Milliseconds(options.WaitTimeout, nameof(options.WaitTimeout));
         Native.Load();
         return Opened(null, _ => licenses.Pass(

@@ -7,8 +7,14 @@ namespace Licraft;
 /// them in the background. Threads can share it.
 /// </summary>
 /// <remarks>
+/// <para>
+/// If a license is counted by run, each checkout holds its own seats. Only a nested checkout uses the seats of the
+/// outer one: it starts later in the method that has acquired the outer one, or in what that method calls or starts.
+/// </para>
+/// <para>
 /// The garbage collector never ends a checkout. If the process exits without disposing it, its seats are free when
 /// their lease expires.
+/// </para>
 /// </remarks>
 public sealed class Checkout : IDisposable, IAsyncDisposable
 {
@@ -18,13 +24,15 @@ public sealed class Checkout : IDisposable, IAsyncDisposable
     private static readonly TimeSpan s_watchInterval = TimeSpan.FromMilliseconds(250);
 
     private readonly AgentHandle _agent;
+    private readonly RunScope _scope;
     private readonly IProgress<AgentStatus>? _progress;
     private readonly Lazy<Task> _release;
     private volatile bool _isDisposed;
 
-    private Checkout(AgentHandle agent, IProgress<AgentStatus>? progress)
+    private Checkout(AgentHandle agent, RunScope scope, IProgress<AgentStatus>? progress)
     {
         _agent = agent;
+        _scope = scope;
         _progress = progress;
         _release = new Lazy<Task>(() => Background.Run(CheckIn));
     }
@@ -66,7 +74,8 @@ public sealed class Checkout : IDisposable, IAsyncDisposable
         CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(options);
-        return StartAsync(new LicenseCounts(licenses), options, cancellationToken);
+        // This method is not async, so that the scope stays in the caller's flow.
+        return StartAsync(new LicenseCounts(licenses), options, RunScope.Enter(), cancellationToken);
     }
 
     /// <inheritdoc cref="AcquireAsync(string, CheckoutOptions, CancellationToken)"/>
@@ -175,6 +184,7 @@ public sealed class Checkout : IDisposable, IAsyncDisposable
     public Task ReleaseAsync(CancellationToken cancellationToken = default)
     {
         _isDisposed = true;
+        _scope.Close();
         return _release.Value.WaitAsync(cancellationToken);
     }
 
@@ -193,12 +203,12 @@ public sealed class Checkout : IDisposable, IAsyncDisposable
     private static Checkout Result(Task<Checkout> acquisition) => acquisition.GetAwaiter().GetResult();
 
     private static async Task<Checkout> StartAsync(
-        LicenseCounts licenses, CheckoutOptions options, CancellationToken cancellationToken)
+        LicenseCounts licenses, CheckoutOptions options, RunScope scope, CancellationToken cancellationToken)
     {
         // Opening the state directory can block.
-        AgentHandle agent = await Task.Run(() => AgentHandle.StartCheckout(licenses, options), cancellationToken)
+        AgentHandle agent = await Task.Run(() => AgentHandle.StartCheckout(licenses, options, scope), cancellationToken)
             .ConfigureAwait(false);
-        var checkout = new Checkout(agent, options.WaitProgress);
+        var checkout = new Checkout(agent, scope, options.WaitProgress);
         try
         {
             await checkout.EnsureAsync(cancellationToken).ConfigureAwait(false);
@@ -211,6 +221,7 @@ public sealed class Checkout : IDisposable, IAsyncDisposable
             await Background.AwaitCleanupAsync(release).ConfigureAwait(false);
             throw;
         }
+        scope.Open();
         _ = checkout.WatchAsync();
         return checkout;
     }

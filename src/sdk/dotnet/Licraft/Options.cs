@@ -17,7 +17,8 @@ public abstract class ProductOptions
     public required string SoftwareVersion { get; init; }
 
     /// <summary>
-    /// A private directory that survives updates. It has a default for each product, user and host. A job has none.
+    /// A private directory that survives updates. It has a default for each product, user and host. A job has none,
+    /// and a run needs none.
     /// </summary>
     public string? StateDirectory { get; init; }
 

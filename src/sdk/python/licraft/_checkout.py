@@ -2,7 +2,10 @@ from __future__ import annotations
 
 import math
 import os
+import sys
+import threading
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from ctypes import create_string_buffer
 from typing import TYPE_CHECKING, Self, TypedDict, Unpack
 
@@ -40,6 +43,19 @@ def has_log_handler() -> bool:
     return logging.getLogger("licraft").hasHandlers()
 
 
+def thread_and_task() -> list[object]:
+    """The caller's thread, and its asyncio task if it has one."""
+    owners: list[object] = [threading.current_thread()]
+    if "asyncio" in sys.modules:
+        import asyncio
+
+        # Without a running event loop, there is no task.
+        with suppress(RuntimeError):
+            if task := asyncio.current_task():
+                owners.append(task)
+    return owners
+
+
 class Holder(Agent):
     """An agent whose licenses a thread of the library gets and renews."""
 
@@ -54,12 +70,16 @@ class Holder(Agent):
         options: Options,
     ) -> None:
         self._has_logged = False
-        self._server_wait = f"server_wait_ms={milliseconds(server_wait)}".encode()
+        # While this refers to them, no other thread or task can get the same `id`.
+        self._owners = thread_and_task()
+        # A checkout is nested in one whose scope is a prefix of its own.
+        scope = "".join(f"{id(owner)}/" for owner in self._owners)
+        self._settings = [f"server_wait_ms={milliseconds(server_wait)}".encode(), f"scope={scope}".encode()]
         self._request = (*counts(licenses), milliseconds(wait))
         super().__init__(folder, pid=pid, software_version=version, **options)
 
     def _open(self, folder: bytes, settings: list[bytes]) -> object:
-        return functions["checkout_start"](folder or None, strings([*settings, self._server_wait]), *self._request)
+        return functions["checkout_start"](folder or None, strings([*settings, *self._settings]), *self._request)
 
     def poll(self, timeout_ms: int) -> bool:
         result = self._read("checkout_poll", timeout_ms)
@@ -102,9 +122,12 @@ class Checkout:
     """Holds `licenses` within `with` or `async with`: it registers, waits up to `wait` seconds, renews and releases.
 
     It gives up earlier if no server has responded for `server_wait` seconds. `folder` has a default for each product,
-    user and host, and a token for jobs needs none. The default of `connection` is LICRAFT_CONNECTION. A denial raises
-    `Error` with its code. The licenses end after their term and its grace period. If
-    LICRAFT_BORROW is set, it does what `borrow` does.
+    user and host, and a job or run needs none. The default of `connection` is LICRAFT_CONNECTION. A denial raises
+    `Error` with its code. The licenses end after their term and its grace period. If LICRAFT_BORROW is set, it does
+    what `borrow` does.
+
+    If a license is counted by run, each checkout holds its own seats. Only a checkout inside another one of the same
+    thread or asyncio task uses the seats of the outer one.
     """
 
     def __init__(
