@@ -17,6 +17,7 @@ mod outages;
 mod protocol;
 mod proxy;
 mod revoked;
+mod runs;
 mod safe_defaults;
 mod seats;
 mod vectors;
