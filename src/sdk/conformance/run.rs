@@ -72,7 +72,7 @@ pub(crate) struct Run {
     inbox: Inbox,
     heard: Receiver<Heard>,
     deadline: Instant,
-    /// The payloads since the start of the last command, or of [`Self::settle`], except the refused registrations of runs.
+    /// The payloads since the start of the last command, or of [`Self::settle`], without those of refused runs.
     pub seen: Vec<Value>,
     pub connects: Vec<Head>,
     /// The body that has come with each nonce.
