@@ -14,6 +14,7 @@ use crate::messages::{EventValues, SeatEnding, Text};
 use crate::products::{Instance, RevocationReason, Sender};
 use crate::state::{Apply, Done, Outcome};
 use crate::terms::{License, OverUse, Policy};
+use std::collections::BTreeSet;
 
 /// How many seats of a license a product says that it holds.
 pub(crate) fn still_held(license: &License, sender: &Sender) -> u64 {
@@ -151,8 +152,13 @@ impl Apply<'_> {
             self.state.license(seat.license).is_some_and(|l| l.policy.lease_seconds < seat.lease_seconds)
         };
         self.state.meta.forgotten_lease = seats.filter(longer).map(|seat| seat.lease_seconds).max().unwrap_or(0);
+        // Nothing holds a license without a lease back for its holder, so a run keeps it until its own lease ends.
+        let unleased = self.state.licenses.values().filter(|license| license.policy.lease_seconds == 0);
+        let unleased = BTreeSet::from_iter(unleased.map(|license| license.id));
         for (id, _) in self.state.seat_holders().collect::<Vec<_>>() {
-            self.drop_seats(id, HoldEnding::Lost, |seat| seat.until.is_none());
+            let is_job = self.state.is_upgraded() && self.state.instance(id).is_some_and(|holder| holder.ephemeral);
+            let is_kept = |seat: &Seat| seat.until.is_some() || (is_job && unleased.contains(&seat.license));
+            self.drop_seats(id, HoldEnding::Lost, |seat| !is_kept(seat));
         }
         self.event(Severity::Major, None, EventValues::SeatsForgotten {});
     }
