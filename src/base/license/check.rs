@@ -9,6 +9,7 @@ use crate::frozen::version_11;
 use crate::history::{MAX_AUDIT, MAX_EVENTS, Severity};
 use crate::pools::{MAX_USAGE_DAYS, UsageDay, net_loans};
 use crate::products::{MAX_REVOKED, REVOKED_BLOCK};
+use crate::seats::NamedUser;
 use crate::secrets::Sealed;
 use crate::server::MAX_ROLE_CHANGES;
 use crate::state::{Index, State};
@@ -24,6 +25,7 @@ impl State {
         self.check_demand(&mut found);
         self.check_usage(&mut found);
         found.extend(self.charge_faults());
+        found.extend(self.name_faults());
         self.check_alerts(&mut found);
         self.check_accounts(&mut found);
         self.check_server_certificate(&mut found);
@@ -132,7 +134,8 @@ impl State {
     fn check_pools(&self, found: &mut Vec<String>) {
         let mut used: BTreeMap<(VirtualAccountId, LicenseId), (u64, u64)> = BTreeMap::new();
         let mut highest = BTreeMap::new();
-        for instance in self.instances(None).chain(self.unreturned()) {
+        let names = Vec::from_iter(self.named_users.rows().map(NamedUser::stand_in));
+        for instance in self.instances(None).chain(self.unreturned()).chain(&names) {
             for (license, count) in instance.usage.iter() {
                 let mut count = count * instance.copies(*license);
                 if let Some(highest) =

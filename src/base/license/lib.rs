@@ -144,8 +144,8 @@ pub use queue::{MAX_WAITERS, PLACE_SECONDS, PastWait, QueueClock, SeparateWait, 
 pub use requests::{Authorization, InstanceAction, LicenseStatus};
 pub use rotation::{RESEALED_PER_COMMAND, Resealed, SealedPlace};
 pub use seats::{
-    BORROW_MARGIN, Claim, IDLE_JOB_SECONDS, LEASES_PER_COMMAND, MAX_SEAT_SUMS, ProductUse, SEAT_USERS_PER_DAY, Seat,
-    SeatUse, Silent, Unreturned,
+    BORROW_MARGIN, Claim, IDLE_JOB_SECONDS, LEASES_PER_COMMAND, MAX_SEAT_SUMS, NamedUser, ProductUse,
+    SEAT_USERS_PER_DAY, Seat, SeatUse, Silent, Unreturned,
 };
 pub use secrets::{BatchAuth, MAX_LONG_SECRET, Seal, Sealed, Sealing, SealingKeyId, is_genuine};
 pub use server::{

@@ -62,7 +62,9 @@ pub(crate) struct Holders {
     sharers: OrdMap<Group, Sharers>,
     /// The sums of the counts for each user, label and group.
     sums: OrdMap<(PoolKey, RuleTarget), u64>,
-    /// The same for each combination of several, from which a new reservation learns its overlaps.
+    /// The part of these sums that named users have, beside their products.
+    assigned: OrdMap<(PoolKey, RuleTarget), u64>,
+    /// The sums for each combination of several, from which a new reservation learns its overlaps.
     combinations: OrdMap<(PoolKey, Arc<[RuleTarget]>), u64>,
     reservations: OrdMap<PoolKey, Reservations>,
     /// See [`super::InstanceMachine`].
@@ -157,7 +159,25 @@ impl Holders {
         }
     }
 
+    /// As [`Self::change`], for the stand-in of a named user.
+    pub fn assign(&mut self, stand_in: &Instance, license: LicenseId, before: u64, after: u64) {
+        self.change(stand_in, license, before, after);
+        for target in stand_in.targets() {
+            adjust(&mut self.assigned, ((stand_in.va, license), target), before, after);
+        }
+    }
+
+    /// How many licenses the products of a target have.
     pub fn sum(&self, pool: PoolKey, target: &RuleTarget) -> u64 {
+        self.sum_with_names(pool, target) - self.assigned(pool, target)
+    }
+
+    /// How many licenses the named users of a target have.
+    pub fn assigned(&self, pool: PoolKey, target: &RuleTarget) -> u64 {
+        self.assigned.get(&(pool, target.clone())).copied().unwrap_or(0)
+    }
+
+    fn sum_with_names(&self, pool: PoolKey, target: &RuleTarget) -> u64 {
         self.sums.get(&(pool, target.clone())).copied().unwrap_or(0)
     }
 
@@ -175,7 +195,7 @@ impl Holders {
         }
         let mut reservations = Reservations::new(reserved.clone());
         for target in reserved.keys() {
-            reservations.adjust([target.clone()], 0, self.sum(pool, target));
+            reservations.adjust([target.clone()], 0, self.sum_with_names(pool, target));
         }
         // That has counted a product once for each of its reservations.
         let combinations = self.combinations.range((pool, Arc::default())..);

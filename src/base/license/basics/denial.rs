@@ -77,7 +77,12 @@ pub enum Cause {
     /// Only this substitute is left, and one of its rules forbids it.
     Substitute(LicenseId),
     Suspended,
+    /// Named users have them, whether or not their products run.
+    Assigned,
 }
+
+/// What a user can do about [`Cause::Assigned`].
+const ASK_FOR_NAME: &str = "ask an administrator to free a name (`licraft seat list --named`), or to purchase more";
 
 impl fmt::Display for Cause {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -111,6 +116,7 @@ impl fmt::Display for Cause {
                 );
             }
             Self::Suspended => "the vendor has suspended the subscription; ask the vendor",
+            Self::Assigned => return write!(f, "the others are assigned to named users; {ASK_FOR_NAME}"),
             Self::NotStarted(start) => return write!(f, "their term starts on {}; try again then", start.day()),
             Self::GraceOver => {
                 "they have ended, or were cancelled or transferred, and the grace period is over; ask an administrator"
@@ -134,6 +140,9 @@ impl fmt::Display for RefusedLicense {
                 f,
                 "Too few of \"{tag}\" are free (requested: {count}, free: {free}); try again later, or purchase more."
             ),
+            Denial::Unavailable { free: 0, cause: Cause::Assigned } => {
+                write!(f, "All licenses of \"{tag}\" are assigned to named users; {ASK_FOR_NAME}.")
+            }
             Denial::Unavailable { free, cause } => {
                 write!(f, "Too few of \"{tag}\" are free (requested: {count}, free: {free}): {cause}.")
             }

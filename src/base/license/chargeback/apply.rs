@@ -5,7 +5,7 @@ use super::{ChargingStart, DailyCharge, Payer, RunningCharge, Share};
 use crate::basics::{InstanceId, LicenseId, Millis, PoolKey};
 use crate::pools::MAX_USAGE_DAYS;
 use crate::products::Instance;
-use crate::seats::SEAT_USERS_PER_DAY;
+use crate::seats::{NamedUser, SEAT_USERS_PER_DAY};
 use crate::state::Apply;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -33,6 +33,12 @@ impl Apply<'_> {
                 }
             }
         }
+        for (instance, sign) in [(old, 1), (new, -1)] {
+            for (name, count) in instance.into_iter().flat_map(|instance| self.state.relieved_names(instance)) {
+                *changes.entry(((name.va, name.license), Payer::of_name(name))).or_default() +=
+                    sign * count.cast_signed();
+            }
+        }
         for ((pool, payer), change) in changes {
             match change {
                 ..0 => self.lower_charge(pool, Arc::new(payer), change.unsigned_abs()),
@@ -40,6 +46,31 @@ impl Apply<'_> {
                 1.. => self.raise_charge(pool, &Arc::new(payer), change.unsigned_abs()),
             }
         }
+    }
+
+    /// Charges a name that is being stored.
+    pub fn charge_name(&mut self, name: &NamedUser) {
+        let unused = self.state.unused_by(name);
+        if unused > 0 {
+            self.raise_charge((name.va, name.license), &Arc::new(Payer::of_name(name)), unused);
+        }
+    }
+
+    /// Ends the charge of a name that is being removed.
+    pub fn discharge_name(&mut self, name: &NamedUser) {
+        let unused = self.state.unused_by(name);
+        if unused > 0 {
+            self.lower_charge((name.va, name.license), Arc::new(Payer::of_name(name)), unused);
+        }
+    }
+
+    /// Moves the running charge of a name to its erased form. Ending it as usual would store the name in new sums.
+    pub fn rename_charge(&mut self, old: &NamedUser, erased: &NamedUser) {
+        let key = (old.va, old.license, Arc::new(Payer::of_name(old)));
+        let Some(charge) = self.state.running_charges.remove(&key, self.changes) else { return };
+        let charge = RunningCharge { payer: Arc::new(Payer::of_name(erased)), ..Arc::unwrap_or_clone(charge) };
+        self.sum_charge(&charge);
+        self.raise_charge((old.va, old.license), &charge.payer, charge.count);
     }
 
     fn raise_charge(&mut self, (va, license): PoolKey, payer: &Arc<Payer>, count: u64) {

@@ -5,6 +5,9 @@
 //! the last change goes into at most two [`DailyCharge`]s.
 //!
 //! Of the products that share a license, the one with the highest count pays, and among equals the newest one.
+//!
+//! A named user pays for the part of the assignment that no product holds, with or without a lease. So the user's hours
+//! add up to the whole assignment.
 
 mod apply;
 mod limits;
@@ -15,6 +18,7 @@ pub use records::{ChargingStart, DailyCharge, Payer, RunningCharge};
 use crate::basics::{InstanceId, LicenseId, Millis, PoolKey, VirtualAccountId};
 use crate::pools::MAX_USAGE_DAYS;
 use crate::products::Instance;
+use crate::seats::NamedUser;
 use crate::state::State;
 use limits::MAX_DAILY_CHARGES;
 use smol_str::SmolStr;
@@ -102,6 +106,26 @@ impl State {
         })
     }
 
+    /// The highest count of the other registered products that share a license with this holder.
+    fn held_by_sharers(&self, holder: &Instance, license: LicenseId) -> u64 {
+        let mut others = self.index.holders.sharers(holder, license);
+        others.rfind(|(_, id)| self.instance(*id).is_some()).map_or(0, |(count, _)| count)
+    }
+
+    /// What a name pays for, among the instances as they are stored.
+    fn unused_by(&self, name: &NamedUser) -> u64 {
+        name.count.saturating_sub(self.held_by_sharers(&name.stand_in(), name.license))
+    }
+
+    /// The names of an instance's user, each with the count that it would pay for without the instance.
+    fn relieved_names<'a>(&'a self, instance: &'a Instance) -> impl Iterator<Item = (&'a NamedUser, u64)> {
+        instance.usage.iter().filter_map(move |&(license, count)| {
+            let name = self.name_of(instance, license)?;
+            let used = name.count.min(count * instance.copies(license));
+            Some((name, used.saturating_sub(self.held_by_sharers(instance, license))))
+        })
+    }
+
     /// The pools whose running charges differ from what their products hold, for [`State::check`].
     pub(crate) fn charge_faults(&self) -> Vec<String> {
         let mut totals = BTreeMap::<PoolKey, (u64, u64)>::new();
@@ -111,6 +135,12 @@ impl State {
         for instance in self.instances(None).filter(|instance| self.is_taken_in(instance.id)) {
             for share in self.paid_shares(instance) {
                 totals.entry((instance.va, share.license)).or_default().1 += share.count;
+            }
+        }
+        for name in self.named_users.rows() {
+            let unused = self.unused_by(name);
+            if unused > 0 {
+                totals.entry((name.va, name.license)).or_default().1 += unused;
             }
         }
         let faults = totals.into_iter().filter(|(_, (charged, held))| charged != held || *held == 0);

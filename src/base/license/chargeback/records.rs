@@ -3,6 +3,7 @@
 use crate::allocation::SeatRule;
 use crate::basics::{GroupId, InstanceId, LicenseId, Millis, VirtualAccountId};
 use crate::products::Instance;
+use crate::seats::NamedUser;
 use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
 use std::ops::RangeInclusive;
@@ -33,6 +34,11 @@ impl Payer {
             is_borrowed: instance.seat(license).is_some(),
             groups: instance.groups().to_vec(),
         }
+    }
+
+    /// It has no product.
+    pub(super) fn of_name(name: &NamedUser) -> Self {
+        Self::of(&name.stand_in(), name.license)
     }
 
     fn has_names(&self) -> bool {

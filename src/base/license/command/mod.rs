@@ -755,6 +755,11 @@ pub enum Command {
         certificate: IdCertificate,
         first_request: Option<Box<FirstRequest>>,
     },
+    /// Ends the assignment of a license to a [`crate::NamedUser`].
+    FreeName {
+        va: VirtualAccountId,
+        name: InstanceId,
+    },
     #[cfg(feature = "next")]
     NoteUser {
         name: String,

@@ -15,6 +15,7 @@ impl Command {
                 | Self::DismissStranded { .. }
                 | Self::Advertise { .. }
                 | Self::RegisterRun { .. }
+                | Self::FreeName { .. }
                 | Self::NoteDelivery { progress: Some(_), .. }
         )
     }

@@ -269,8 +269,8 @@ impl State {
             Some(Cause::Ended(_) | Cause::GraceOver) => "expired",
             _ if self.account_pools(license).next().is_none() => "not-purchased",
             // Waiting for other products cannot help.
-            Some(Cause::NotStarted(_) | Cause::NeverEnough | Cause::Substitute(_)) => "other",
-            _ if usable < denied.count => "other",
+            Some(Cause::NotStarted(_) | Cause::NeverEnough | Cause::Substitute(_) | Cause::Assigned) => "other",
+            _ if usable < denied.count || self.has_named_users(license.id) => "other",
             _ => "busy",
         })
     }

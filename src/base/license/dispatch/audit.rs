@@ -7,6 +7,7 @@ use crate::allocation::{MemberKind, RuleKind, RuleTarget, RuleValue, SeatRule};
 use crate::basics::{AccountId, InstanceId, VirtualAccountId};
 use crate::command::{Command, former_commands};
 use crate::history::{AuditLine, BACKUP_SAVED, CLUSTER_OPERATION, DRILL_PASSED, changed_value};
+use crate::messages::ERASED;
 use crate::products::Instance;
 use crate::state::State;
 
@@ -179,6 +180,11 @@ impl State {
             Command::CancelWait { instance: id } => ("seat-cancel", instance(*id)),
             Command::FreeSeat { instance: id, license } => {
                 ("seat-free", format!("{}: {}", instance(*id), self.license(*license).map_or("", |l| &l.tag)))
+            }
+            Command::FreeName { va: id, name } => {
+                let name = self.named_user(*id, *name)?;
+                let user = if name.user().is_empty() { ERASED } else { name.user() };
+                ("name-free", format!("{}: {} for user {user}", va(*id), self.rule_tag(name.license)))
             }
             Command::SetSeatRule { va: id, license, rule, name, count } => {
                 let tag = self.rule_tag(*license);

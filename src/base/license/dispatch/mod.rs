@@ -271,6 +271,7 @@ impl<'a> Apply<'a> {
             Command::EndLeases { term, silent } => self.end_leases(*term, silent),
             Command::CancelWait { instance } => self.cancel_wait(*instance),
             Command::FreeSeat { instance, license } => self.free_seat(*instance, *license),
+            Command::FreeName { va, name } => self.free_name(*va, *name),
             Command::SetSeatRule { va, license, rule, name, count } => {
                 self.set_rule((*va, *license), rule.generalized(name), *count)
             }

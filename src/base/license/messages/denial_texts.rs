@@ -18,6 +18,9 @@ impl RefusedLicense {
                     Cause::HeldBack => {
                         "some are held back for a removed product that may still use them; see `licraft seat list`"
                     }
+                    Cause::Assigned => {
+                        "they are assigned to named users; free a name (`licraft seat list --named`), or purchase more"
+                    }
                     Cause::Elsewhere => "another virtual account has free ones; transfer them",
                     Cause::GraceOver => {
                         "they have ended, or were cancelled or transferred, and the grace period is over; renew or \

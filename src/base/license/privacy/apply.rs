@@ -129,6 +129,7 @@ impl Apply<'_> {
                 }
             }
             Edit::Bypass(rule) => drop(state.rule_uses.put(rule, changes)),
+            Edit::NamedUser(name) => self.erase_name(&name),
         }
     }
 }

@@ -4,12 +4,13 @@ use super::eraser::Eraser;
 use super::{PastKey, PastTable};
 use crate::alerts::{Alert, DeliveryAttempt, Notice, PastAlert};
 use crate::allocation::{Bypass, RuleKind, RuleTarget, RuleUse};
-use crate::basics::{EventSeq, LicenseId, Millis, TokenId};
+use crate::basics::{EventSeq, InstanceId, LicenseId, Millis, TokenId};
 use crate::chargeback::{DailyCharge, Payer};
 use crate::demand::{DenialRecord, Hold};
 use crate::history::Event;
 use crate::messages::ERASED;
-use crate::seats::SeatUse;
+use crate::products::Holder;
+use crate::seats::{NamedUser, SeatUse};
 use crate::state::State;
 use crate::tokens::{Token, TokenRejection};
 use smol_str::SmolStr;
@@ -42,6 +43,7 @@ pub(super) enum Edit {
         kept: Vec<TokenRejection>,
     },
     Bypass(RuleUse),
+    NamedUser(NamedUser),
 }
 
 impl State {
@@ -78,6 +80,12 @@ impl State {
                 let first = (va, LicenseId(number), RuleKind::Reserve, RuleTarget::FIRST);
                 let (_, rule) = self.rule_uses.get_next(&first)?;
                 return Some(PastKey { va: rule.va, number: rule.license.0, ..from });
+            }
+            // However old an assignment is, it is still in force.
+            PastTable::NamedUsers if matches!(eraser, Eraser::Before(_)) => return None,
+            PastTable::NamedUsers => {
+                let (_, name) = self.named_users.get_next(&(va, InstanceId(number)))?;
+                return Some(PastKey { va: name.va, number: name.id.0, ..from });
             }
         };
         eraser.reaches(at).then_some(PastKey { number, ..from })
@@ -121,6 +129,9 @@ impl State {
             }),
             PastTable::Deliveries => self.deliveries.row(&number).and_then(|delivery| eraser.delivery(delivery)),
             PastTable::TokenRejections => self.tokens.row(&TokenId(number)).and_then(|token| eraser.rejections(token)),
+            PastTable::NamedUsers => {
+                self.named_user(va, InstanceId(number)).and_then(|name| self.name_edit(name, eraser))
+            }
         };
         vec![edit]
     }
@@ -128,6 +139,25 @@ impl State {
     /// Whether its product is still asking. The next attempt must find its own user in the record.
     pub(super) fn is_open_denial(&self, record: &DenialRecord) -> bool {
         self.open_denials(record.requester.instance).any(|open| open.number == record.number)
+    }
+
+    fn name_edit(&self, name: &NamedUser, eraser: &Eraser) -> Option<Edit> {
+        let is_user = eraser.is_user(name.user());
+        let is_host = name.holder.job_host.as_deref().is_some_and(|host| eraser.is_user_or_host(host));
+        // Without the name, the user's running products would need a second license.
+        let is_erased = if is_user { !self.is_name_in_use(name) } else { is_host };
+        if !is_erased {
+            return None;
+        }
+        let mut holder = Holder { job_host: None, address: String::new(), ..Holder::clone(&name.holder) };
+        if is_user {
+            holder.user.clear();
+            holder.folded_user = None;
+            if eraser.is_user(&holder.label) {
+                holder.label.clear();
+            }
+        }
+        Some(Edit::NamedUser(NamedUser { holder: Arc::new(holder), ..name.clone() }))
     }
 
     fn denial_edit(&self, record: &DenialRecord, eraser: &Eraser) -> Option<Edit> {

@@ -5,7 +5,7 @@
 //! erase one user. The leader then searches the records, and its commands name them, so that no command takes long.
 //!
 //! Records that rules still read keep their names: products, their open requests, rules, groups and tokens. So does the
-//! audit log, whose hashes would break.
+//! audit log, whose hashes would break. A named user is erased only on request, and keeps its licenses.
 
 mod apply;
 mod edits;

@@ -15,10 +15,11 @@ pub enum PastTable {
     Deliveries,
     TokenRejections,
     Bypasses,
+    NamedUsers,
 }
 
 impl PastTable {
-    pub(super) const ALL: [Self; 9] = [
+    pub(super) const ALL: [Self; 10] = [
         Self::Denials,
         Self::Holds,
         Self::SeatSums,
@@ -28,6 +29,7 @@ impl PastTable {
         Self::Deliveries,
         Self::TokenRejections,
         Self::Bypasses,
+        Self::NamedUsers,
     ];
 }
 
@@ -37,7 +39,7 @@ pub struct PastKey {
     pub(super) table: PastTable,
     /// Only for sums.
     pub(super) day: u64,
-    /// Only for sums and bypasses.
+    /// Only for sums, bypasses and named users.
     pub(super) va: VirtualAccountId,
     /// The number of the record, or the license of the pool.
     pub(super) number: u64,

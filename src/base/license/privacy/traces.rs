@@ -22,6 +22,7 @@ pub enum Trace {
     Alerts,
     /// The products that tokens have rejected, and those that have bypassed a rule.
     ProductNotes,
+    NamedUsers,
     /// Registered products, and removed ones whose licenses are not free yet.
     Products,
     /// Unmet demand, and the denials of products that are still asking.
@@ -43,6 +44,7 @@ names!(Trace {
     Self::Events => "events",
     Self::Alerts => "alerts",
     Self::ProductNotes => "product-notes",
+    Self::NamedUsers => "named-users",
     Self::Products => "products",
     Self::Requests => "requests",
     Self::Rules => "rules",
@@ -79,6 +81,7 @@ impl PastTable {
             Self::Events => Trace::Events,
             Self::ClearedAlerts | Self::Notices | Self::Deliveries => Trace::Alerts,
             Self::TokenRejections | Self::Bypasses => Trace::ProductNotes,
+            Self::NamedUsers => Trace::NamedUsers,
         }
     }
 }
@@ -127,6 +130,9 @@ impl State {
                 None => visitor(user, &product.name()),
             }
         }
+        self.named_users
+            .rows()
+            .for_each(|name| visitor(name.user(), name.holder.job_host.as_deref().unwrap_or_default()));
         for requester in self.denials.rows().map(|record| &record.requester) {
             visitor(&requester.user, if requester.host.is_empty() { &requester.name } else { &requester.host });
         }
@@ -190,7 +196,7 @@ impl State {
                     open_denials += whole();
                     continue;
                 }
-                // It repeats the user of registered products.
+                // It repeats the user of a registered product or of a name.
                 Record::RunningCharge(_) => continue,
                 // It repeats the user of its rule.
                 Record::RuleUse(rule) => (Trace::ProductNotes, count(rule.bypass.as_slice(), eraser)),
@@ -218,6 +224,7 @@ const fn trace_of(record: &Record) -> Trace {
         | Record::Notices(_)
         | Record::Deliveries(_) => Trace::Alerts,
         Record::Instance(_) | Record::Unreturned(_) | Record::Reporter(_) => Trace::Products,
+        Record::NamedUser(_) => Trace::NamedUsers,
         Record::UnmetDemand(_) | Record::PastWait(_) => Trace::Requests,
         Record::AllocationRule(_) | Record::SeatRules(_) => Trace::Rules,
         Record::AllocationGroup(_) | Record::GroupMember(_) => Trace::Groups,

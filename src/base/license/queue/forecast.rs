@@ -97,6 +97,16 @@ impl<'a> Forecast<'a> {
         self.held.as_ref().map_or(&self.state.index.holders, |held| &held.holders)
     }
 
+    /// The seats of a license that are in use. Those of named users never come back, so that is all of them.
+    fn held_of(&self, license: LicenseId) -> Option<&Tally> {
+        if self.state.has_named_users(license) { None } else { self.held.as_ref() }
+    }
+
+    /// The holders that the pool counts. Caps count only the products.
+    fn counted_holders(&self, license: LicenseId) -> &Holders {
+        self.held_of(license).map_or(&self.state.index.holders, |held| &held.holders)
+    }
+
     fn stock(&mut self, license: LicenseId) -> &mut Stock {
         if !self.stocks.contains_key(&license) {
             self.stocks.insert(license, self.read_stock(license));
@@ -107,12 +117,13 @@ impl<'a> Forecast<'a> {
     fn read_stock(&self, license: LicenseId) -> Stock {
         let state = self.state;
         let Some(pool) = state.pool(self.va, license) else { return Stock::default() };
-        let mut in_use = self.held.as_ref().map_or(pool.in_use, |held| held.total(self.va, license));
-        if self.counts_other_use {
+        let held = self.held_of(license);
+        let mut in_use = held.map_or(pool.in_use, |held| held.total(self.va, license));
+        if self.counts_other_use || state.has_named_users(license) {
             in_use += state.missing_elsewhere(self.va, license).unwrap_or(0);
-            in_use += self.held.as_ref().map_or(0, |_| state.index.holdings.without_lease(pool));
+            in_use += held.map_or(0, |_| state.index.holdings.without_lease(pool));
         }
-        let reservations = self.holders().reservations((self.va, license)).cloned();
+        let reservations = self.counted_holders(license).reservations((self.va, license)).cloned();
         let free = state.most_usable(pool).cast_signed().saturating_sub_unsigned(in_use);
         Stock { free, reservations, ..Stock::default() }
     }
@@ -213,7 +224,7 @@ impl<'a> Forecast<'a> {
         let alone = self.increase(instance, license, count) * copies;
         let Some((.., name)) = self.state.sharing_group(instance, license) else { return alone };
         let kept = self.stock(license).shares.get(&name).copied().unwrap_or(0);
-        let shared = self.holders().sharer(instance, license).map_or(0, |(shared, _)| shared);
+        let shared = self.counted_holders(license).sharer(instance, license).map_or(0, |(shared, _)| shared);
         alone.min((count * copies).saturating_sub(shared.max(kept)))
     }
 

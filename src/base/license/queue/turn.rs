@@ -91,6 +91,11 @@ impl State {
         if let Some(&(license, _)) = empty.missing(instance, &demand.counts).first() {
             return Some((license, Cause::NeverEnough));
         }
+        // The forecast misses a reservation once names have filled its pool, and only substitutes are left.
+        let is_kept = |&&(license, count): &&(LicenseId, u64)| self.is_assigned_or_reserved(instance, license, count);
+        if let Some(&(license, _)) = demand.counts.iter().find(is_kept) {
+            return Some((license, Cause::NeverEnough));
+        }
         let is_full = |license: &LicenseId| self.index.queues.is_full(va, *license, demand.spot);
         if let Some(license) = demand.counts.iter().map(|(license, _)| *license).find(is_full) {
             return Some((license, Cause::QueueFull));

@@ -18,6 +18,9 @@ impl State {
 
     pub(crate) fn rank(&self, instance: &Instance, license: LicenseId) -> u64 {
         let Some(pool) = self.pool(instance.va, license) else { return 0 };
+        if let Some(rank) = self.rank_by_name(instance, license, instance.count(license)) {
+            return rank;
+        }
         match instance.claim(license) {
             Some(claim) => claim.rank.min(pool.in_use),
             None if pool.is_short_for(instance.over_used_in(license)) => pool.in_use,
@@ -43,6 +46,12 @@ impl State {
     #[must_use]
     pub fn seats_must_end(&self, instance: &Instance, now: Millis) -> bool {
         let mut licenses = instance.leased().filter_map(|seat| self.license(seat.license));
-        licenses.any(|license| self.grace_is_over(instance.va, license, self.in_use(instance.va, license.id), now))
+        licenses.any(|license| self.grace_is_over(instance.va, license, self.seat_rank(instance, license.id), now))
+    }
+
+    /// The rank by which a seat ends. Without a name, any holder can be the one too many.
+    pub(crate) fn seat_rank(&self, instance: &Instance, license: LicenseId) -> u64 {
+        let by_name = self.rank_by_name(instance, license, instance.count(license));
+        by_name.unwrap_or_else(|| self.in_use(instance.va, license))
     }
 }

@@ -1,15 +1,19 @@
 //! How long a product may keep a license. The server must never hand out a license that a silent product still uses. So
 //! a floating [`Seat`] has a lease, a borrowed one has a date, and a [`Claim`] ends with the grace period. The licenses
-//! of a removed product stay in use until then ([`Unreturned`]).
+//! of a removed product stay in use until then ([`Unreturned`]), and those of a [`NamedUser`] until an administrator
+//! frees the name.
 
 mod apply;
 mod claims;
 mod limits;
+mod named;
 mod records;
 
 pub(crate) use apply::borrow::{AWAITED, borrowed_days};
 pub(crate) use apply::{lease_of, still_held};
 pub use limits::{BORROW_MARGIN, IDLE_JOB_SECONDS, LEASES_PER_COMMAND, MAX_SEAT_SUMS, SEAT_USERS_PER_DAY};
+pub use named::NamedUser;
+pub(crate) use named::Names;
 pub use records::{Claim, ProductUse, Seat, SeatUse, Silent, Unreturned};
 
 use crate::basics::{AccountId, Cause, Digest32, GroupId, InstanceId, LicenseId, Millis, VirtualAccountId};
@@ -27,6 +31,9 @@ impl State {
         let missing = needed.saturating_sub(self.free_in(va, id).unwrap_or(0));
         if missing == 0 {
             return Some(if self.free(va, id) >= Some(needed) { Cause::Reserved } else { Cause::HeldAfterTransfer });
+        }
+        if self.is_blocked_by_names(va, license, needed) {
+            return Some(Cause::Assigned);
         }
         let usable = [vec![id], self.lenders(id)].concat();
         let pools = |va| usable.iter().filter_map(move |id| self.pool(va, *id));

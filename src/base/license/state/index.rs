@@ -8,6 +8,7 @@ use crate::history::Topic;
 use crate::pools::substitution_groups;
 use crate::products::Udi;
 use crate::queue::{Holdings, Queues};
+use crate::seats::Names;
 use imbl::{OrdMap, OrdSet};
 use std::sync::Arc;
 
@@ -42,6 +43,7 @@ pub(crate) struct Index {
     pub held_back: OrdSet<(Digest32, (Millis, InstanceId, LicenseId))>,
     pub held_back_in: OrdSet<(VirtualAccountId, LicenseId, Millis, InstanceId)>,
     pub holders: Holders,
+    pub names: Names,
     pub rules: OrdMap<PoolKey, Arc<PoolRules>>,
     pub domains: Domains,
     pub memberships: OrdMap<VirtualAccountId, Memberships>,
@@ -116,6 +118,7 @@ impl Index {
         }
         index.past_wait_ends = state.past_waits.values().filter_map(|past| past.expiry_key()).collect();
         state.unreturned.values().for_each(|kept| index.add_unreturned(kept));
+        state.named_users.values().for_each(|name| index.add_name(name));
         for request in state.requests.values() {
             index.requests.insert((request.at, request.key));
         }

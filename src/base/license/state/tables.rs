@@ -27,7 +27,7 @@ use crate::pools::{Pool, UsageHistory};
 use crate::privacy::NameSweep;
 use crate::products::{Instance, Readmitted, RevocationList, RevokedBlock, Udi};
 use crate::queue::{PastWait, QueueClock, SeparateWait, WaitTurn, Waiter};
-use crate::seats::{SeatUse, Unreturned};
+use crate::seats::{NamedUser, SeatUse, Unreturned};
 use crate::secrets::Sealing;
 use crate::server::{Advertised, HostPeriod, Member, Meta, RoleChange, Settings, StoredAddressNote, UsedHosts};
 use crate::synchronization::{Conversion, SentAdvice};
@@ -270,6 +270,7 @@ records! {
     70 RunningCharge(va: VirtualAccountId, license: LicenseId, payer: Arc<Payer>) = map RunningCharge, running_charges;
     71 DailyCharge(day: u64, va: VirtualAccountId, license: LicenseId, payer: Arc<Payer>) = map DailyCharge, daily_charges;
     72 ChargingStart = maybe ChargingStart, charging_start;
+    73 NamedUser(va: VirtualAccountId, id: InstanceId) = map NamedUser, named_users;
 }
 
 impl State {

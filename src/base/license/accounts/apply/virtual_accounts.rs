@@ -78,6 +78,7 @@ impl Apply<'_> {
             let message = format!("\"{}\" still has purchased licenses; transfer them first.", va.name);
             return Err(refuse(Reason::NotEmpty, message));
         }
+        self.require_names_free(&va)?;
         self.drop_virtual_account(id);
         let values = EventValues::VirtualAccountDeleted { virtual_account: (&va).into() };
         self.inform_about(va.account, values, SmallVec::from([Subject::VirtualAccount(id)]));
@@ -100,8 +101,9 @@ impl Apply<'_> {
         self.state.virtual_accounts.put(va, self.changes);
     }
 
-    /// Removes a virtual account without instances, with its tokens and pools.
+    /// Removes a virtual account without instances, with its tokens, pools and named users.
     pub fn drop_virtual_account(&mut self, id: VirtualAccountId) {
+        self.drop_names(id);
         self.drop_demand(id);
         let pools: Vec<_> = self.state.pools(id).map(|p| p.license).collect();
         for license in pools {

@@ -172,16 +172,23 @@ impl Apply<'_> {
     }
 
     pub fn begin_regrouping(&mut self, va: VirtualAccountId) {
-        if self.state.instances_of(va, None).next().is_some() {
+        if self.state.instances_of(va, None).next().is_some() || self.state.names_in(va, None).next().is_some() {
             self.state.regroupings.put(Regrouping { va, done: None }, self.changes);
         }
     }
 
-    /// Counts instances for their present groups, a few at a time. A request does that at once for its own instance.
+    /// Counts instances and named users for their present groups, a few at a time. A request does that at once for its
+    /// own instance.
     pub fn regroup_instances(&mut self, mut at_most: usize) {
         while let Some(&Regrouping { va, done }) = self.state.regroupings.get_min().map(|(_, first)| &**first) {
-            let ids = Vec::from_iter(self.state.instances_of(va, done).take(at_most).map(|instance| instance.id));
-            ids.iter().for_each(|id| self.regroup_instance(*id));
+            let mut ids = Vec::from_iter(self.state.instances_of(va, done).take(at_most).map(|instance| instance.id));
+            ids.extend(self.state.names_in(va, done).take(at_most).map(|name| name.id));
+            ids.sort_unstable();
+            ids.truncate(at_most);
+            for &id in &ids {
+                self.regroup_instance(id);
+                self.regroup_name(va, id);
+            }
             at_most -= ids.len();
             if at_most == 0 {
                 self.state.regroupings.put(Regrouping { va, done: ids.last().copied() }, self.changes);

@@ -4,15 +4,17 @@ use crate::allocation::lookup::Rules;
 use crate::allocation::{RuleTarget, differences};
 use crate::basics::{InstanceId, LicenseId};
 use crate::products::{Holder, Instance, OverUsed};
+use crate::seats::NamedUser;
 use crate::state::Apply;
 use crate::terms::CountedBy;
 use std::sync::Arc;
 
 impl Apply<'_> {
     /// An instance gives back a license that it has over-used. If another one shares it, the over-use is now its own.
+    /// Otherwise, it stays with the name of the user.
     pub fn pass_on_over_use(&mut self, instance: &Instance, license: LicenseId) {
-        let Some(mut heir) = self.state.sharer(instance, license).and_then(|(_, id)| self.state.instance(id)).cloned()
-        else {
+        let sharer = self.state.sharer(instance, license).and_then(|(_, id)| self.state.instance(id)).cloned();
+        let Some(mut heir) = sharer.or_else(|| self.state.name_of(instance, license).map(NamedUser::stand_in)) else {
             return;
         };
         let Some(pool) = self.state.pools.edit(&(instance.va, license), self.changes) else { return };
@@ -22,7 +24,10 @@ impl Apply<'_> {
             let others = heir.over_used.iter().filter(|over| over.license != license).cloned();
             heir.over_used =
                 others.chain([OverUsed { license, count: held + more, shortage: pool.shortages }]).collect();
-            self.put_instance(heir);
+            match self.state.named_users.edit(&(heir.va, heir.id), self.changes) {
+                Some(name) => name.over_used = heir.over_used,
+                None => self.put_instance(heir),
+            }
         }
     }
 

@@ -218,6 +218,7 @@ impl Apply<'_> {
         for account in Vec::from_iter(self.state.accounts.keys().copied()) {
             self.revise_rules(account);
         }
+        self.refold_names();
         self.regroup_all();
     }
 

@@ -47,7 +47,13 @@ impl Apply<'_> {
         let id = license.id;
         let pools = self.state.pools_with_terms(license.account, id);
         let boundaries = Vec::from_iter(pools.map(|pool| (pool.va, self.state.next_boundary(pool))));
+        let vas = self.state.virtual_accounts(license.account).map(|va| va.id);
+        let with_names = Vec::from_iter(vas.filter(|va| self.state.named_user_count(*va, id) > 0));
         self.state.licenses.put(license, self.changes);
+        if !self.state.has_named_users(id) {
+            // The names can be too many for one command, so the regrouping drops them.
+            with_names.into_iter().for_each(|va| self.begin_regrouping(va));
+        }
         for (va, old) in boundaries {
             let new = self.state.pool(va, id).and_then(|pool| self.state.next_boundary(pool));
             self.state.index.move_boundary(va, id, old, new);

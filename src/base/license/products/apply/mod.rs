@@ -61,6 +61,10 @@ impl Apply<'_> {
         self.state.instances.put(moved.clone(), self.changes);
         self.follow_faults(Some(&old), Some(&moved));
         self.regroup_instance(id);
+        if let Some(mut moved) = self.state.instance(id).cloned() {
+            self.assign_names(&mut moved);
+            self.put_instance(moved);
+        }
         self.transfer_demands(&old, to);
         self.change_va(old.va, |va| va.instances -= 1);
         self.change_va(to, |va| va.instances += 1);

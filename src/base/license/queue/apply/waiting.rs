@@ -175,10 +175,15 @@ impl Apply<'_> {
         let kept = self.state.kept_from(instance, &[(license.id, count)]).pop().unwrap_or_default().1;
         let free = kept.leaves(self.state.purchased_room(instance, license.id));
         let needed = self.state.lacking(instance, license.id, count);
-        let closer = self.state.cause(instance, license, needed).filter(|closer| {
-            cause == Cause::NeverEnough
-                && matches!(closer, Cause::Ended(_) | Cause::Suspended | Cause::NotStarted(_) | Cause::Elsewhere)
-        });
+        let is_lasting = |closer: &Cause| match closer {
+            Cause::Ended(_) | Cause::Suspended | Cause::NotStarted(_) | Cause::Elsewhere | Cause::Assigned => true,
+            Cause::HeldAfterTransfer => self.state.has_named_users(license.id),
+            _ => false,
+        };
+        let closer = self
+            .state
+            .cause(instance, license, needed)
+            .filter(|closer| cause == Cause::NeverEnough && is_lasting(closer));
         Denial::Unavailable { free, cause: closer.unwrap_or(cause) }
     }
 

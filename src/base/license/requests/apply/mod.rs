@@ -161,6 +161,7 @@ impl Apply<'_> {
         refused.retain(|known| taken.iter().all(|taken| taken.tag != known.tag));
         refused.extend(taken);
         self.note_refused(instance, account, &refused);
+        self.assign_names(instance);
         self.lease_seats(instance, sender);
         if !instance.ephemeral && sender.run_lease == 0 {
             self.note_shared_runs(instance);

@@ -187,6 +187,9 @@ impl Apply<'_> {
         if let Some(rule) = self.state.exceeded_cap(instance, id, asked) {
             return Some((before, Denial::UserCapped { cap: rule.count }));
         }
+        if let Some(reason) = self.denial_by_names(instance, license, asked) {
+            return Some((before, reason));
+        }
         if sender.borrow_days.is_some() && self.state.rule_against_borrowing(instance, license, asked).is_some() {
             return Some((before, Denial::BorrowingByRule));
         }

@@ -17,6 +17,9 @@ impl Apply<'_> {
     pub fn rank(&self, instance: &mut Instance) {
         let ends = |id| self.state.license(id).is_some_and(|license| license.policy.ends());
         let claims = instance.usage.iter().filter(|(id, _)| ends(*id)).map(|&(license, count)| {
+            if let Some(rank) = self.state.rank_by_name(instance, license, count) {
+                return Claim { license, count, rank, until: None };
+            }
             let known = instance.claim(license).filter(|known| known.count >= count);
             let sharer = self.state.sharer(instance, license);
             let own =
@@ -64,9 +67,12 @@ impl Apply<'_> {
         let Some(asking) = self.state.instances.get(&asking).filter(due).cloned() else { return };
         for &Seat { license: id, .. } in asking.leased() {
             for _ in 0..MARKS_PER_APPLY {
-                let newest = self.state.index.newest_seat(asking.va, id).and_then(|holder| self.state.instance(holder));
+                // The end of another seat frees no assigned license, so each named user answers for their own rank.
+                let is_named = self.state.has_named_users(id);
+                let newest = if is_named { Some(asking.id) } else { self.state.index.newest_seat(asking.va, id) };
+                let newest = newest.and_then(|holder| self.state.instance(holder));
                 let (Some(holder), Some(license)) = (newest, self.state.license(id)) else { break };
-                let kept = self.state.keeps(asking.va, license, holder.count(id), self.state.in_use(asking.va, id));
+                let kept = self.state.keeps(asking.va, license, holder.count(id), self.state.seat_rank(holder, id));
                 if kept == holder.count(id) {
                     break;
                 }
@@ -105,7 +111,7 @@ impl Apply<'_> {
         }
     }
 
-    fn grace_over(&self, license: &License) -> Denial {
+    pub(super) fn grace_over(&self, license: &License) -> Denial {
         Denial::Unavailable { free: 0, cause: self.state.unless_suspended(license, Cause::GraceOver) }
     }
 

@@ -4,6 +4,7 @@
 pub(super) mod borrow;
 mod claims;
 mod freed;
+mod named;
 mod sums;
 
 use super::{LEASES_PER_COMMAND, Seat, Silent, Unreturned};

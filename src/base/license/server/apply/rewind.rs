@@ -169,6 +169,7 @@ impl Apply<'_> {
             present.date_instance(&mut kept.product);
             kept.until = kept.product.borrowed().fold(kept.until, Millis::min);
         });
+        state.named_users.revise(changes, |name| present.date([&mut name.since]));
         state.reporters.revise(changes, |reporter| {
             present.date([&mut reporter.first_report, &mut reporter.last_report]);
             present.date(&mut reporter.last_acknowledgement);
