@@ -1,4 +1,4 @@
-//! The second part of `licraft license show`: holders, queue, rules, denials and what to buy.
+//! The second part of `licraft license show`: holders, named users, queue, rules, denials and what to buy.
 
 use super::Context;
 use super::error::CliError;
@@ -32,6 +32,11 @@ pub fn print(summary: &LicenseSummary, pools: &[License], context: &Context) {
         let command = if first.since.is_some() { "seat list" } else { "instance list" };
         heading("Holders", summary.holders.len(), summary.holders_total, command);
         context.list("holders", &summary.holders, &["instance", "virtualAccount", "count", "since", "user", "host"]);
+    }
+    if !summary.named_users.is_empty() {
+        heading("Named users", summary.named_users.len(), summary.named_users_total, "seat list --named");
+        let columns = ["user", "virtualAccount", "count", "since", "freeFrom", "inUse"];
+        context.list("named users", &summary.named_users, &columns);
     }
     if !summary.queue.is_empty() {
         heading("Queue", summary.queue.len(), summary.queue_total, "seat queue");

@@ -6,7 +6,9 @@ use super::instance::Named;
 use super::place::{Place, Search};
 use super::terminal::Yes;
 use clap::Subcommand;
-use proto::admin::{FreeSeatRequest, InstanceRef, ListSeatsRequest, SeatsClient, VirtualAccountRef, WaitersClient};
+use proto::admin::{
+    FreeNamedUserRequest, FreeSeatRequest, InstanceRef, ListSeatsRequest, SeatsClient, VirtualAccountRef, WaitersClient,
+};
 use std::process::ExitCode;
 
 const COLUMNS: &[&str] = &[
@@ -25,7 +27,10 @@ const COLUMNS: &[&str] = &[
     "softwareVersion",
 ];
 
-/// Manage floating seats, borrowed licenses and the queue.
+const NAMED_COLUMNS: &[&str] =
+    &["license", "user", "account", "virtualAccount", "count", "since", "freeFrom", "inUse", "canBeFreed", "id"];
+
+/// Manage floating seats, borrowed licenses, named users and the queue.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Examples:\n  licraft seat list\n  licraft seat free desk-7 'Operator Console'")]
 pub struct Args {
@@ -35,9 +40,15 @@ pub struct Args {
 
 #[derive(Subcommand, Debug)]
 enum Verb {
-    /// List the seats that products hold.
-    #[command(after_help = "Examples:\n  licraft seat list --license 'Operator Console'")]
-    List(Filter),
+    /// List the seats that products hold, or the named users.
+    #[command(after_help = "Examples:\n  licraft seat list --license 'Operator Console'\n  licraft seat list --named")]
+    List {
+        #[command(flatten)]
+        filter: Filter,
+        /// List the users to whom licenses are assigned, whether or not their products run.
+        #[arg(long = "named")]
+        is_named: bool,
+    },
     /// List the products that are waiting for seats, in order of arrival.
     #[command(after_help = "Examples:\n  licraft seat queue --license 'Operator Console'")]
     Queue(Filter),
@@ -51,17 +62,27 @@ enum Verb {
         #[command(flatten)]
         yes: Yes,
     },
-    /// Release the seats of an unresponsive product, or the licenses held back for a removed product.
+    /// Release the seats of an unresponsive product, the licenses held back for a removed product, or a named user.
     ///
     /// A hung product does not get the seats back by itself, and a job follows its --on-lost. If several products have
     /// the same name, use id:ID with the instance ID from `licraft seat list`. For licenses with a limit, the vendor
     /// sees how many were released.
-    #[command(after_help = "Examples:\n  licraft seat free desk-7 'Operator Console' --yes")]
+    ///
+    /// A named user can be freed once the vendor's holding time has passed, and while no product of the user has the
+    /// license.
+    #[command(after_help = "Examples:\n  licraft seat free desk-7 'Operator Console' --yes\n  \
+                      licraft seat free --named ann CAD")]
     Free {
         #[command(flatten)]
         named: Named,
         /// Name, entitlement tag or id:ID.
         license: String,
+        /// Free a named user. Instead of an instance, give the user, or id:ID from `licraft seat list --named`.
+        #[arg(long = "named")]
+        is_named: bool,
+        /// Name or id:ID of the virtual account; only needed if the user has the license in several.
+        #[arg(long, value_name = "VIRTUAL_ACCOUNT", requires = "is_named")]
+        virtual_account: Option<String>,
         #[command(flatten)]
         yes: Yes,
     },
@@ -87,7 +108,11 @@ impl From<Filter> for ListSeatsRequest {
 
 pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
     match args.verb {
-        Verb::List(filter) => {
+        Verb::List { filter, is_named: true } => {
+            let reply = context.call(ListSeatsRequest::from(filter), SeatsClient::list_named_users).await?;
+            context.list("named users", &reply.named_users, NAMED_COLUMNS);
+        }
+        Verb::List { filter, is_named: false } => {
             let reply = context.call(ListSeatsRequest::from(filter), SeatsClient::list).await?;
             context.list("seats in use", &reply.seats, COLUMNS);
         }
@@ -113,7 +138,15 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
             let done = format!("{} was removed from the queue.", request.instance);
             context.change(&done, request, WaitersClient::cancel).await?;
         }
-        Verb::Free { named, license, yes } => {
+        Verb::Free { named, license, is_named: true, virtual_account, yes } => {
+            let InstanceRef { account, instance: user } = named.into();
+            yes.confirm(&format!("Free the {license} licenses that are assigned to {user}?"))?;
+            let done = format!("{license} is no longer assigned to {user}.");
+            let virtual_account = virtual_account.unwrap_or_default();
+            let request = FreeNamedUserRequest { account, license, user, virtual_account };
+            context.change(&done, request, SeatsClient::free_named_user).await?;
+        }
+        Verb::Free { named, license, is_named: false, yes, .. } => {
             let InstanceRef { account, instance } = named.into();
             yes.confirm(&format!("Free the {license} seats held by {instance}?"))?;
             let done = format!("{instance} no longer has a seat of {license}.");

@@ -1,6 +1,6 @@
 //! The facts about one license that its page and `licraft license show` share.
 
-use super::{allocation, seats};
+use super::{allocation, named_users, seats};
 use crate::service::{Call, Service};
 use crate::view::View;
 use license::{DenialRecord, LicenseId, Millis, Requirement, State, VirtualAccountId};
@@ -19,7 +19,8 @@ impl proto::calls::LicenseSummaries for Service {
     async fn show(&self, request: Request<LicenseSummaryRequest>) -> Result<LicenseSummary, AdminError> {
         let (call, request) = Call::split(request)?;
         let idleness = self.idleness();
-        Ok(self.aside(call, move |view| summary(view, request, &idleness)).await?.1)
+        let now = self.now();
+        Ok(self.aside(call, move |view| summary(view, request, &idleness, now)).await?.1)
     }
 }
 
@@ -27,6 +28,7 @@ fn summary(
     view: View<'_>,
     request: LicenseSummaryRequest,
     idleness: &seats::Idleness,
+    now: Millis,
 ) -> Result<LicenseSummary, AdminError> {
     let state = view.state;
     let account = view.account_with(&request.account, &request.license)?;
@@ -54,6 +56,7 @@ fn summary(
     let today = state.now().0 / Millis::DAY;
     let days =
         state.usage(vas.iter().map(|va| (*va, license.id)), (today + 1).saturating_sub(Requirement::DAYS)..=today);
+    let names = vas.iter().flat_map(|va| state.named_users(*va, license.id));
     Ok(LicenseSummary {
         advice: Some(advice(&Advice::of(&scope, license))),
         holders: holders.iter().take(SHOWN).map(|one| seats::holder(state, one, license, idleness)).collect(),
@@ -65,6 +68,8 @@ fn summary(
         denials: denials::latest(records()).into_iter().take(SHOWN).map(|record| denial(state, record)).collect(),
         denials_total: records().count() as u64,
         peak_in_use: days.iter().map(|day| day.peak).max().unwrap_or(0),
+        named_users: names.take(SHOWN).map(|name| named_users::message(state, name, now)).collect(),
+        named_users_total: vas.iter().map(|va| state.named_user_count(*va, license.id)).sum(),
     })
 }
 

@@ -24,6 +24,7 @@ pub(crate) mod invitations;
 mod license_summary;
 pub(crate) mod licenses;
 mod long_lists;
+mod named_users;
 mod notices;
 mod privacy;
 mod reports;

@@ -50,6 +50,7 @@ fn rows(trace: Trace, count: u64) -> String {
         Trace::Events => ("event", "events"),
         Trace::Alerts => ("alert or notification", "alerts and notifications"),
         Trace::ProductNotes => ("note on a token or rule", "notes on tokens and rules"),
+        Trace::NamedUsers => ("assignment to a named user", "assignments to named users"),
         Trace::Products => ("product instance", "product instances"),
         Trace::Requests => ("open request", "open requests"),
         Trace::Rules => ("allocation rule", "allocation rules"),
@@ -70,6 +71,7 @@ fn reason(trace: Trace, count: u64) -> String {
         Trace::Denials | Trace::Holds | Trace::SeatSums | Trace::ProductNotes => {
             "it is part of another name there, or of a label."
         }
+        Trace::NamedUsers => "in use, or part of another name. Stop or remove the user's products, then erase again.",
         Trace::Products => "still registered, or holding licenses. Stop or remove the product, then erase again.",
         Trace::Requests => {
             "still counted as unmet demand, for up to 3 days after the product stops asking. Erase again then."

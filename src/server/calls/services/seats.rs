@@ -1,6 +1,7 @@
 //! Floating seats with their holders and their queue.
 
 use super::long_lists::{Take, each};
+use super::named_users;
 use crate::service::{Call, Service};
 use crate::view::{View, account_name, vendor_name};
 use license::{Action, Command, InstanceId, LicenseId, Millis, Place, SeatRule};
@@ -59,6 +60,24 @@ impl proto::calls::Seats for Service {
             Ok((permit, Command::FreeSeat { instance: instance.id, license }))
         };
         self.change(&call, command).await?;
+        Ok(())
+    }
+
+    async fn list_named_users(&self, request: Request<ListSeatsRequest>) -> Result<ListNamedUsersReply, AdminError> {
+        let (call, request) = Call::split(request)?;
+        let limit = request.limit;
+        let now = self.now();
+        let find = move |view: View<'_>, take: Take<'_, NamedUser>| named_users::list(view, request.clone(), now, take);
+        self.long_list(&call, self.state(), limit, find, |named_users, total| ListNamedUsersReply {
+            named_users,
+            total,
+        })
+        .await
+    }
+
+    async fn free_named_user(&self, request: Request<FreeNamedUserRequest>) -> Result<(), AdminError> {
+        let (call, request) = Call::split(request)?;
+        self.change(&call, |view: View<'_>| named_users::free(view, &request)).await?;
         Ok(())
     }
 }

@@ -4,7 +4,7 @@ use super::license_detail::{Calculation, Rules};
 use super::licenses::{COLUMNS, HREF, labels, name, named, paid, row, seen, set_labels};
 use super::usage::need::NeedChart;
 use super::usage::{self, UsageChart};
-use super::{allocation, seats};
+use super::{allocation, named_users, seats};
 use crate::App;
 use crate::act::{Answer, Confirm, Done, Entered, Posted};
 use crate::view::{Badge, Shell, Tone, Viewer, frame, server_failed};
@@ -48,6 +48,7 @@ struct LicensePage {
     advice: PurchaseAdvice,
     summary: LicenseSummary,
     holders: Table,
+    named_users: Table,
     queue: Table,
     denials: Table,
     allocation: Table,
@@ -137,6 +138,7 @@ impl LicensePage {
         let several = pools.len() > 1;
         let known_columns: &[&str] = if several { &["License"] } else { &["License", "Virtual Account"] };
         let holders = summary.holders.iter().map(|seat| seats::holder(&all, seat, may_allocate));
+        let names = summary.named_users.iter().map(|name| named_users::row(&all, name, may_allocate));
         let advice = summary.advice.take().unwrap_or_default();
         Ok(Self {
             id,
@@ -145,6 +147,9 @@ impl LicensePage {
             figures: figures(&pools, &advice),
             advice,
             holders: Table::small(seats::HOLDERS, holders).empty("No product instances.").hiding(known_columns),
+            named_users: Table::small(named_users::COLUMNS, names)
+                .empty("No license is assigned yet.")
+                .hiding(known_columns),
             queue: seats::queue(&all, &summary.queue, may_allocate).hiding(known_columns),
             denials: recent_denials(state, &records),
             allocation: shell.with_forms(allocation::rules(&all, &summary.rules, may_allocate.then_some(&rules_path))),

@@ -27,6 +27,7 @@ mod license_changes;
 mod license_detail;
 mod license_page;
 pub(crate) mod licenses;
+mod named_users;
 pub(crate) mod network;
 mod notices;
 mod overage;
@@ -92,6 +93,7 @@ pub fn routes() -> Router<Arc<App>> {
         .merge(license_changes::routes())
         .merge(licenses::routes())
         .merge(seats::routes())
+        .merge(named_users::routes())
         .merge(license_page::routes())
         .merge(explanation::routes())
         .merge(groups::routes())

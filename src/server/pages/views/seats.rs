@@ -1,6 +1,6 @@
 //! Floating seats: who holds which, and who waits.
 
-use super::{allocation, instances};
+use super::{allocation, instances, named_users};
 use crate::App;
 use crate::act::{Answer, Confirm, Done, Entered, Posted, finish};
 use crate::view::when;
@@ -73,7 +73,10 @@ async fn page_of(app: &App, viewer: Viewer, entered: Entered) -> Answer {
     let rules = SeatRules::list(service, wanted).await?;
     let shell =
         frame(&state, &viewer, HREF, "Seats and Queue").entered(entered).table(viewer.with_places(&state, table));
+    let has_names =
+        scope.vas.iter().any(|(_, va)| state.pools(va.id).any(|pool| state.named_user_count(va.id, pool.license) > 0));
     Ok(shell
+        .verbs(has_names.then(|| Verb::link("Named users", href(named_users::HREF, [("va", asked.filter("va"))]))))
         .verbs([Verb::link("Seat history", href("/reports/seat-history", [("va", asked.filter("va"))]))])
         .heading("Queue")
         .table(queue(&scope, &waiting.waiters, may))
@@ -173,12 +176,12 @@ async fn confirm(
     };
     let license = instance.seat(LicenseId(license)).and_then(|seat| state.license(seat.license));
     let license = license.ok_or_else(|| AdminError::new(Kind::NotFound, "this seat is already free"))?;
-    let what = format!(
-        "{} holds {} of {}. These become available to other products immediately.",
-        instance.name(),
-        instance.count(license.id),
-        license.name
-    );
+    let effect = if state.has_named_users(license.id) {
+        "These stay assigned to their named user."
+    } else {
+        "These become available to other products immediately."
+    };
+    let what = format!("{} holds {} of {}. {effect}", instance.name(), instance.count(license.id), license.name);
     let next = match removed {
         Some(_) => "The product was removed, but does not know it. Make sure that it no longer runs.",
         None => {

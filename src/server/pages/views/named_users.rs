@@ -1,0 +1,100 @@
+//! The users to whom licenses are assigned.
+
+use super::seats;
+use crate::App;
+use crate::act::{Answer, Confirm, Done, Posted, finish};
+use crate::view::{Viewer, frame, when};
+use axum::extract::{Path, State as Of};
+use axum::{Extension, Router};
+use license::{Action, InstanceId, Place};
+use net::{AdminError, Kind};
+use proto::admin::{FreeNamedUserRequest, ListSeatsRequest, NamedUser, VirtualAccountRef};
+use proto::calls::Seats;
+use reports::Scope;
+use std::sync::Arc;
+use web::cell::{Cell, link};
+use web::cells;
+use web::routing::{get, post};
+use web::table::{Column, Row, Table, Verb, column, numbers};
+
+pub const HREF: &str = "/seats/named";
+
+pub fn routes() -> Router<Arc<App>> {
+    Router::new().route(HREF, get(show)).route("/seats/named/{license}/{id}/free", get(confirm).merge(post(free)))
+}
+
+pub const COLUMNS: &[Column] = &[
+    column("User").by("user"),
+    column("License").by("license"),
+    column("Virtual Account").by("virtualAccount"),
+    numbers("Count").by("count"),
+    column("Since").by("since"),
+    column("Free From").by("freeFrom"),
+    column("In Use").by("inUse"),
+];
+
+pub fn row(scope: &Scope<'_>, name: &NamedUser, may: bool) -> Row {
+    let cells = cells![
+        if name.user.is_empty() { "[erased]" } else { name.user.as_str() },
+        link(&name.license, format!("/licenses/{}", name.license_id)),
+        scope.place_link(&name.account, &name.virtual_account),
+        name.count,
+        Cell::from(when(&name.since)),
+        Cell::from(when(&name.free_from)),
+        if name.in_use { "Yes" } else { "No" }
+    ];
+    let free = || Verb::link("Free", format!("{HREF}/{}/{}/free", name.license_id, name.id));
+    Row::new(cells, (may && name.can_be_freed).then(free))
+}
+
+async fn show(Of(app): Of<Arc<App>>, Extension(viewer): Extension<Viewer>) -> Answer {
+    let state = app.state();
+    let asked = viewer.asked();
+    let service = &app.context.service;
+    let scope = viewer.scope(&state);
+    let VirtualAccountRef { account, virtual_account } = viewer.place(&state);
+    let wanted = ListSeatsRequest {
+        account,
+        virtual_account,
+        license: asked.filter("license").to_owned(),
+        search: asked.search.clone(),
+        sort: asked.sort.clone(),
+        ..Default::default()
+    };
+    let fetch = |offset, limit| {
+        let wanted = viewer.look(ListSeatsRequest { offset, limit, ..wanted.clone() });
+        async move { Seats::list_named_users(service, wanted).await.map(|reply| (reply.named_users, reply.total)) }
+    };
+    let may = viewer.may_somewhere(Action::ManageInstances);
+    let table = Table::streamed(&asked, COLUMNS, fetch, |name| row(&scope, &name, may))
+        .await?
+        .search("License or user")
+        // A tag needs its account, so the only choice is the one that the page of a license has linked to.
+        .choice("license", "All licenses", std::iter::empty::<(&str, &str)>())
+        .empty("No license is assigned to a named user.");
+    Ok(frame(&state, &viewer, seats::HREF, "Named Users").table(viewer.with_places(&state, table)).page())
+}
+
+async fn confirm(
+    Of(app): Of<Arc<App>>,
+    Extension(viewer): Extension<Viewer>,
+    Path((license, id)): Path<(u64, u64)>,
+) -> Answer {
+    let state = app.state();
+    let gone = || AdminError::new(Kind::NotFound, "this name is already free");
+    let scope = viewer.everything(&state);
+    let name = scope.vas.iter().find_map(|(_, va)| state.named_user(va.id, InstanceId(id)));
+    let name = name.filter(|name| name.license.0 == license).ok_or_else(gone)?;
+    viewer.require(Action::ManageInstances, Place::VirtualAccount(name.va), &state)?;
+    let license = state.license(name.license).ok_or_else(gone)?;
+    let user = if name.user().is_empty() { "An erased user" } else { name.user() };
+    let what = format!("{user} has {} of {} since {}.", name.count, license.name, name.since.day());
+    let next = "These become available immediately, and stay with the next user who takes them.";
+    Confirm::new(frame(&state, &viewer, seats::HREF, "Free name"), "Free name", &[&what, next], HREF).page()
+}
+
+async fn free(Of(app): Of<Arc<App>>, Path((license, id)): Path<(u64, u64)>, Posted { viewer, form }: Posted) -> Answer {
+    let request =
+        FreeNamedUserRequest { license: format!("id:{license}"), user: format!("id:{id}"), ..Default::default() };
+    finish(Seats::free_named_user(&app.context.service, viewer.request(&form, request)).await, Done::NameFreed, HREF)
+}
