@@ -5,6 +5,7 @@ mod failures;
 pub mod fake;
 mod mock;
 mod monitoring;
+pub mod named_users;
 mod notifications;
 mod offline;
 mod online;

@@ -23,6 +23,7 @@ mod life;
 mod machines;
 mod maintenance;
 mod messages;
+mod named_users;
 mod notices;
 mod parts;
 mod policy;

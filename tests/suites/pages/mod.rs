@@ -13,6 +13,7 @@ mod help;
 mod inputs;
 mod licensing;
 mod live;
+mod named_users;
 mod navigation;
 mod overview;
 mod privacy;
@@ -58,13 +59,14 @@ const PASSWORD: &str = "four unrelated words";
 const NOW: Millis = Millis(1_795_400_000_000);
 /// A text that products and users can put into the fields on the pages.
 const HOSTILE: &str = "<script>alert(1)</script>\"'><img src=x onerror=alert(2)>";
-const PAGES: [&str; 57] = [
+const PAGES: [&str; 58] = [
     "/",
     "/stranded",
     "/high-availability",
     "/high-availability/log",
     "/licenses",
     "/seats",
+    "/seats/named",
     "/groups",
     "/rule-file",
     "/usage-reports",

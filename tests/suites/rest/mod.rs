@@ -3,6 +3,7 @@
 pub mod history;
 mod idempotency;
 mod invitations;
+mod named_users;
 mod passwords;
 mod privacy;
 mod registration_tokens;

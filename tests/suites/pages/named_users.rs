@@ -1,0 +1,40 @@
+//! The named users on a license's page and in their list.
+
+use super::licensing::Scene;
+use fixtures::rig::{authorize, complete, entitlement, perpetual};
+use ledger::Ledger;
+use license::{Command, CountedBy, Entitlement, Outcome, Policy, Sender};
+
+#[tokio::test]
+async fn a_name_is_freed_after_a_confirmation() {
+    let Scene { gui, cookie, default, lab, license } = Scene::new().await;
+    let account = gui.ledger.state().license(license).unwrap().account;
+    let sell = |quantity| {
+        let policy = Policy { counted_by: CountedBy::User, hold_days: 30, ..Policy::default() };
+        let sold = Entitlement { policy, ..entitlement("regid.base", vec![perpetual(quantity)]) };
+        let Outcome::SyncBegun { seq } = gui.ledger.must(Command::BeginSync { account }) else { panic!() };
+        gui.done(complete(account, seq, vec![sold]));
+    };
+    sell(40);
+    let instance = gui.ledger.state().instances_of(lab, None).next().unwrap().id;
+    gui.done(Command::TransferInstance { instance, to: default });
+    for (number, count) in [(2, 30), (3, 0)] {
+        let action = authorize(&[("regid.base", count)]);
+        let sender = Sender { user: "zoe".into(), ..Sender::default() };
+        gui.done(Command::Numbered { instance, number, digest: [2; 32], action, sender });
+    }
+    let name = gui.ledger.state().named_user_called(default, license, "zoe").unwrap().id;
+    let page = format!("/licenses/{license}");
+    let free = format!("/seats/named/{license}/{name}/free");
+    gui.get("/seats", &cookie).await.has("/seats/named");
+    gui.get("/seats/named", &cookie).await.says("zoe");
+    assert!(!gui.get(&page, &cookie).await.0.body().contains(&free));
+    gui.submit(&free, &cookie, &[]).await.says("can be freed from");
+
+    sell(5);
+    gui.get(&page, &cookie).await.has(&free);
+    gui.get(&free, &cookie).await.says("zoe has 30 of");
+    gui.submit(&free, &cookie, &[]).await;
+    assert_eq!(gui.ledger.state().named_user_count(default, license), 0);
+    assert!(gui.audited("admin").last().unwrap().starts_with("name-free"));
+}
