@@ -40,6 +40,7 @@ const STEPS: &[(&[&str], Step)] = &[
     (&["report"], Page("SL Using Policy", "/usage-reports")),
     (&["rules import-flexnet"], Terminal),
     (&["rules export", "rules diff", "rules apply"], Page("Rule File", "/rule-file")),
+    (&["seat list --named"], Page("Named Users", "/seats/named")),
     (&["rules", "seat"], Page("Seats and Queue", "/seats")),
     (&["settings"], Page("Settings", "/settings")),
     (&["sync"], Page("Synchronization", "/synchronization")),

@@ -46,6 +46,7 @@ pub fn requests() -> Vec<Requests> {
     let mut server = defaults(12);
     channel_progress(&mut server);
     addresses(&mut server);
+    named_users(&mut server);
     wrong_time(&mut server);
     vec![server.requests, defaults(11).requests, counting::requests()]
 }
@@ -73,6 +74,27 @@ fn addresses(server: &mut Server) {
     server.run(Command::PutMember { member });
     server.run(Command::Advertise { node_id: 1, address: Some("203.0.113.5:9443".into()) });
     assert!(server.state.advertised(1).is_some());
+}
+
+/// Ann keeps the only license from Bob. Her name is erased, and freed after its holding time.
+fn named_users(server: &mut Server) {
+    let Instance { id: instance, va, .. } = *server.state.instances(None).next().unwrap();
+    let account = server.state.virtual_account(va).unwrap().account;
+    let policy = Policy { over_use: OverUse::Refuse, counted_by: CountedBy::User, hold_days: 1, ..Policy::default() };
+    let sold = vec![Entitlement { policy, ..entitlement("NAMED", vec![perpetual(1)]) }];
+    let Outcome::SyncBegun { seq } = server.run(Command::BeginSync { account }) else { panic!() };
+    server.run(complete(account, seq, sold));
+    for (number, user) in [(5, "ann"), (6, "bob")] {
+        let sender = Sender { user: user.into(), ..Sender::default() };
+        server.run(Command::Numbered { instance, number, digest: [9; 32], action: authorize(&[("NAMED", 1)]), sender });
+    }
+    let license = server.state.license_by_tag(account, "NAMED").unwrap().id;
+    let name = server.state.named_user_called(va, license, "ann").unwrap().id;
+    let UserTraces { records, hosts, .. } = server.state.user_traces("ann").unwrap();
+    server.run(Command::EraseUser { user: "ann".into(), records, is_continued: false, hosts });
+    assert_ne!(server.run(Command::FreeName { va, name }), Outcome::Done);
+    let later = server.state.now().plus(Millis::DAY);
+    assert_eq!(server.run_at(later, Command::FreeName { va, name }), Outcome::Done);
 }
 
 /// A clock is behind, and is then set far ahead. An administrator takes the skipped time back, and then central does.

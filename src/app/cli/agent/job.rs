@@ -9,7 +9,7 @@ mod watch;
 use super::first_use::FirstUse;
 use super::program::{self, Caller, Exit, LOOK, Leftovers, Links, NO_SEAT, Program, Role, say};
 use super::{CliError, Connection, open, runtime, setup};
-use agent::{ConnectionString, token_mark};
+use agent::{ConnectionString, DenialCause, token_mark};
 use anyhow::Context;
 use client::{Agent, AgentError, Client, LicenseCount, Product};
 use inheritance::SeatFile;
@@ -196,6 +196,8 @@ impl Args {
         let is_outage = matches!(outcome, Ok(Err(NoSeats::Outage(_))));
         let is_expired = matches!(outcome, Ok(Err(NoSeats::Expired(_))));
         let status = agent.status();
+        // Other products cannot give these licenses back, as when named users have them.
+        let is_hopeless = status.refused.iter().any(|denial| denial.denial_cause() == Some(DenialCause::Other));
         let has_ended_in_outage = status.outage.is_some() && !self.granted(&status);
         self.give_back(agent, if is_outage || has_ended_in_outage { OUTAGE_PATIENCE } else { RETURN_PATIENCE }).await;
         let exit = match outcome.context("watching the command")? {
@@ -205,6 +207,7 @@ impl Args {
                 let advice = match self.wait {
                     _ if is_expired => "",
                     None if is_outage => "; add --wait to keep trying",
+                    None if is_hopeless => "",
                     None => "; add --wait to join the queue",
                     Some(_) => "; the --wait timeout expired",
                 };

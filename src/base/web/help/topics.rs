@@ -35,6 +35,7 @@ pub const NODE: Topics = &[
     ("/search", "pages.md#navigation-and-search"),
     ("/rule-file", "allocation.md#the-rule-file"),
     ("/seats", "licenses.md#policies-and-floating-seats"),
+    ("/seats/named", "licenses.md#named-users"),
     ("/security", "certificates.md"),
     ("/security/browser-certificate", "certificates.md#use-your-own-certificate-for-the-web-ui"),
     ("/security/identities", "users.md#remote-cli-and-api-access"),
