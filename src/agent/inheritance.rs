@@ -109,7 +109,11 @@ impl Core {
         authorization.licenses.retain(crate::seats::is_seat);
         let time = file.time.max(response.time).saturating_add(now.uptime.saturating_sub(file.lease_start));
         if time >= authorization.expires {
-            return Err(untrusted("it has expired"));
+            // A borrowed license has a date of its own.
+            authorization.licenses.retain(|license| license.borrowed_until.is_some());
+            if authorization.licenses.is_empty() {
+                return Err(untrusted("it has expired"));
+            }
         }
         let mut record = self.record.clone();
         record.trust = trust;

@@ -19,6 +19,10 @@ const FORMAT: u32 = 2;
 /// A default serial number is this many bytes in hexadecimal digits.
 pub(super) const DEFAULT_SN_BYTES: usize = 8;
 
+pub(super) fn random_serial_number() -> String {
+    hex::encode(crypto::random::bytes::<DEFAULT_SN_BYTES>())
+}
+
 /// A private key, stored as base64 of PKCS#8.
 #[derive(Clone, Debug)]
 pub(super) struct Key(pub Arc<SigningKey>);
@@ -399,7 +403,7 @@ impl Record {
         }
         if let Some(new) = product.as_mut().filter(|new| new.sn.is_empty()) {
             let stored = self.product.as_ref().map(|old| old.sn.clone()).filter(|sn| !sn.is_empty());
-            new.sn = stored.unwrap_or_else(|| hex::encode(crypto::random::bytes::<DEFAULT_SN_BYTES>()));
+            new.sn = stored.unwrap_or_else(random_serial_number);
         }
         if let (Some(old), Some(new)) = (&self.product, &product)
             && (&old.pid, &old.sn) != (&new.pid, &new.sn)

@@ -2,7 +2,7 @@
 //! jobs. `src/sdk/processes.md` has the rules, and `licraft-client` chooses where a checkout keeps its state.
 
 use crate::message::{FormerKeyMember, LicenseCount, RunOfMember};
-use crate::record::{Key, Record};
+use crate::record::{Key, Record, random_serial_number};
 use crate::{AgentError, Core, Now, Setup};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as B64;
@@ -25,8 +25,6 @@ pub struct RunSetup {
     pub name: Option<String>,
     /// The program that `licraft agent run` starts. It is the product type of a job or run.
     pub program: Option<String>,
-    /// A checkout is nested in one whose scope is a prefix of its own. Default: the thread.
-    pub scope: Option<String>,
 }
 
 /// The registered product whose key entitles a run to register.
@@ -97,6 +95,11 @@ impl Core {
         record.last_failure = None;
         record.silent_since = None;
         record.device = None;
+        record.has_own_sn = false;
+        if let Some(product) = &mut record.product {
+            product.sn = random_serial_number();
+            product.devices.clear();
+        }
         record.usage = crate::reports::Usage::default();
         record.run_tags = BTreeSet::new();
         setup.ephemeral = true;

@@ -2,7 +2,7 @@
 
 use crate::message::{DeviceMember, MAX_TEXT, UdiMember, is_day};
 use crate::trust::missing_root;
-use crate::{AgentError, LocalIdentity, RootPin, RunSetup};
+use crate::{AgentError, LocalIdentity, RootPin};
 use serde::{Deserialize, Serialize};
 
 /// The address of the server and what the agent trusts. A given value replaces the stored one.
@@ -80,6 +80,9 @@ pub struct Setup {
     /// A checkout gives up when no server has responded for this many milliseconds, however long it would wait for a
     /// busy seat. Default: only its time limit applies.
     pub server_wait_ms: Option<u64>,
+    /// A checkout is nested in an open one whose scope is a prefix of its own, and uses the seats of that run. Default:
+    /// the thread. Give each run its own scope if threads are reused, as in a pool.
+    pub scope: Option<String>,
     #[doc(hidden)]
     pub local: LocalIdentity,
 }
@@ -102,7 +105,7 @@ impl Setup {
         let mut send_login_name = None;
         let mut send_host_name = None;
         let mut server_wait_ms = None;
-        let mut run = RunSetup::default();
+        let mut scope = None;
         let flag = |name: &str, value: &str| {
             value.parse().map_err(|_| AgentError::invalid(format!("the setting {name:?}"), "expected true or false"))
         };
@@ -117,7 +120,7 @@ impl Setup {
                     let wrong = |_| AgentError::invalid(format!("the setting {name:?}"), "expected a whole number");
                     server_wait_ms = Some(value.parse().map_err(wrong)?);
                 }
-                Some(("scope", value)) => run.scope = Some(value.into()),
+                Some(("scope", value)) => scope = Some(value.into()),
                 Some(("release_date", value)) => release_date = value,
                 Some(("connection", value)) => connection = Some(value.parse()?),
                 _ => others.push(pair),
@@ -134,7 +137,8 @@ impl Setup {
             send_login_name,
             send_host_name,
             server_wait_ms,
-            local: LocalIdentity { run, user_is_omitted, ..LocalIdentity::default() },
+            scope,
+            local: LocalIdentity { user_is_omitted, ..LocalIdentity::default() },
             release_date: Some(release_date.into()),
             ..Self::new(settings, product)
         })

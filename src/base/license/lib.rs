@@ -168,8 +168,8 @@ pub use terms::{
     RENEWAL_GAP, Term, TermEnd, TermEnds, Versions, next_change, quantity_at,
 };
 pub use tokens::{
-    MAX_TOKEN_DAYS, MAX_TOKEN_USES, MAX_TOKENS_PER_VIRTUAL_ACCOUNT, MIN_TOKEN_DAYS, TOKEN_DAYS, TOKEN_USES, Token,
-    TokenBinding, TokenRejection,
+    MAX_RUN_HOSTS, MAX_TOKEN_DAYS, MAX_TOKEN_USES, MAX_TOKENS_PER_VIRTUAL_ACCOUNT, MIN_TOKEN_DAYS, RunHost, TOKEN_DAYS,
+    TOKEN_USES, Token, TokenBinding, TokenRejection,
 };
 pub use version::{DATA_VERSION, OLDEST_DATA_VERSION};
 

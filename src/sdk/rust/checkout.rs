@@ -90,7 +90,7 @@ impl Checkout {
         setup.check()?;
         let borrow_days = borrowing::days_from_environment()?;
         let folder = folder.filter(|folder| !folder.as_os_str().is_empty());
-        let scope = setup.local.run.scope.get_or_insert_with(scope_of_thread).clone();
+        let scope = setup.scope.get_or_insert_with(scope_of_thread).clone();
         setup.local.run.must_remember_server = setup.connection.is_some();
         setup.local.run.licenses = licenses.iter().filter(|license| license.count > 0).cloned().collect();
         choose_connection(&mut setup, folder)?;

@@ -150,7 +150,7 @@ impl Client {
     /// As [`Client::open`].
     pub fn open_at(folder: &Path, setup: Setup, clock: Clock) -> Result<Self, AgentError> {
         setup.check()?;
-        let seat_files = SeatFiles::find(setup.local.run.scope.as_deref());
+        let seat_files = SeatFiles::find(setup.scope.as_deref());
         let (placement, opened) = if setup.ephemeral || setup.local.run.licenses.is_empty() {
             (None, Opened::new(folder, setup, &clock)?)
         } else {

@@ -136,6 +136,17 @@ impl Placement {
 
     fn open_at(&self, place: &Place, clock: &Clock) -> Result<Opened, AgentError> {
         let mut setup = self.setup.clone();
+        let is_product = match place {
+            Place::Shared => true,
+            Place::Run => false,
+            Place::Borrower { path, .. } => Some(path) == self.directory.as_ref(),
+        };
+        // A run with the product's serial number would replace the product.
+        if !is_product && let Some(product) = &mut setup.product {
+            product.sn.clear();
+            product.devices.clear();
+            setup.settings.device = None;
+        }
         match (place, self.product(clock)) {
             (Place::Shared, _) => Opened::new(self.directory.as_deref().unwrap_or(Path::new("")), setup, clock),
             (Place::Borrower { path, .. }, _) => {

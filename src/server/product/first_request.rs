@@ -29,12 +29,14 @@ impl Service {
         let (mut payload, Extensions { separately, enforce, host, machine, .. }) =
             request::carried(registration, bytes).ok()?;
         let ignored = std::mem::take(&mut payload.ignored);
-        let Ok(Numbered { number, digest, asked: Asked::Authorize(usage), sender, run }) = request::numbered(payload)
+        let Ok(Numbered { number, digest, asked: Asked::Authorize(usage), sender, mut run }) =
+            request::numbered(payload)
         else {
             return None;
         };
         registration.ignored.retain(|name| name != FIELD);
         registration.ignored.extend(ignored.iter().map(|name| format!("{FIELD}.{name}")));
+        run.machine.clone_from(&machine);
         let machine = machine.filter(|_| state.needs_machine(account, &usage));
         let action = if separately {
             InstanceAction::AuthorizeSeparately { usage }

@@ -6,13 +6,13 @@ use super::crl::crl_url;
 use super::devices::respell_registration;
 use super::keyring::signing_account;
 use super::request::{self, Envelope};
-use super::runs::installation;
+use super::runs::origin_by_token;
 use super::service::{Circumstances, Service, account_of, internal, learns_addresses, names, too_many};
 use super::{Code, binding, token_hash};
 use agent::message::{AnswerBody, RegisteredAnswer, RequestPayload, RequestType};
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
-use license::{Account, Command, Digest32, Instance, InstanceId, Outcome, Reason, RunOrigin, State, TokenBinding};
+use license::{Account, Command, Digest32, Instance, InstanceId, Outcome, Reason, State, TokenBinding};
 use net::Problem;
 use pki::ca::{certificate_key, uris};
 use pki::jws::PublicKey;
@@ -74,7 +74,8 @@ impl Service {
         let product = registration.host_name.clone().unwrap_or_else(|| registration.udi.pid.to_string());
         let (request, circumstances) = first_request.unzip();
         let command = if is_run {
-            let origin = RunOrigin::Token { hash: token_hash, installation: installation(&bytes) };
+            let machine = circumstances.as_ref().and_then(|circumstances| circumstances.run.machine.as_deref());
+            let origin = origin_by_token(token_hash, &registration, request.as_ref(), machine);
             self.run_command(origin, registration, request, &envelope.key)
         } else {
             Command::Register {

@@ -8,8 +8,8 @@ use super::service::{Service, account_of};
 use super::{Code, token_hash};
 use agent::message::RequestPayload;
 use license::{
-    Account, AccountId, Authorization, Command, FirstRequest, Instance, InstanceId, MAX_LICENSES_PER_INSTANCE, Reason,
-    RunOrigin, State,
+    Account, AccountId, Authorization, Command, Digest32, FirstRequest, Instance, InstanceId,
+    MAX_LICENSES_PER_INSTANCE, Reason, RunOrigin, Seat, State,
 };
 use net::Problem;
 use pki::jws::PublicKey;
@@ -22,6 +22,8 @@ use std::net::IpAddr;
 pub struct Run {
     tags: Vec<String>,
     is_alone: bool,
+    /// Only in a registration.
+    pub(super) machine: Option<String>,
 }
 
 fn is_counted_by_run(state: &State, account: AccountId, tag: &str) -> bool {
@@ -30,13 +32,24 @@ fn is_counted_by_run(state: &State, account: AccountId, tag: &str) -> bool {
 
 impl Run {
     pub(super) fn new(tags: Option<Vec<String>>, is_alone: bool) -> Self {
-        Self { tags: tags.into_iter().flatten().take(MAX_LICENSES_PER_INSTANCE).collect(), is_alone }
+        Self { tags: tags.into_iter().flatten().take(MAX_LICENSES_PER_INSTANCE).collect(), is_alone, machine: None }
     }
 
     /// The longest lease of its licenses that are counted by run, or 0 if it has none.
     pub(super) fn lease(&self, state: &State, account: AccountId) -> u64 {
         let policies = self.tags.iter().filter_map(|tag| Some(&state.license_by_tag(account, tag)?.policy));
         policies.filter(|policy| policy.is_counted_by_run()).map(|policy| policy.lease_seconds).max().unwrap_or(0)
+    }
+
+    /// The same for a registered instance. A run keeps its other licenses if the vendor stops counting runs.
+    pub(super) fn lease_of(&self, state: &State, instance: &Instance) -> u64 {
+        let lease = account_of(state, instance.va).map_or(0, |account| self.lease(state, account.id));
+        if lease > 0 || !instance.ephemeral || self.tags.is_empty() {
+            return lease;
+        }
+        let has_no_lease =
+            |seat: &&Seat| state.license(seat.license).is_some_and(|known| known.policy.lease_seconds == 0);
+        instance.leased().filter(has_no_lease).map(|seat| seat.lease_seconds).max().unwrap_or(0)
     }
 
     /// Takes the licenses out of `usage` that the checkout will request as a run. Other processes of its directory keep
@@ -145,15 +158,24 @@ fn product_of<'a>(state: &'a State, payload: &RequestPayload) -> Option<(Instanc
     equal_secrets(&key.hash(), &product.certificate.key_hash).then_some((product.id, account_of(state, product.va)?))
 }
 
-/// The [`license::Holder::installation`] of a run without a registered product. Like the default state directory, it
-/// is the same for one product, user and machine.
-pub(super) fn installation(registration: &[u8]) -> u64 {
-    let payload: serde_json::Value = serde_json::from_slice(registration).unwrap_or_default();
-    let request = &payload["authorize"];
-    if !request["machine"].is_string() {
-        return 0;
+/// Like the default state directory, the installation is the same for one product, user and machine.
+pub(super) fn origin_by_token(
+    hash: Digest32,
+    run: &Registration,
+    request: Option<&FirstRequest>,
+    machine: Option<&str>,
+) -> RunOrigin {
+    let number = |names: [&str; 3]| {
+        let [a, b, c, d, e, f, g, h, ..] = sha256(serde_json::json!(names).to_string().as_bytes());
+        u64::from_le_bytes([a, b, c, d, e, f, g, h])
+    };
+    let pid = run.udi.pid.as_str();
+    let user = request.map_or("", |request| &request.sender.user);
+    // A run that comes back after an outage sends only its host name.
+    let host = run.devices.first().map_or(run.host_name.as_deref(), |device| device.host_name.as_deref()).or(machine);
+    RunOrigin::Token {
+        hash,
+        installation: machine.map_or(0, |machine| number([pid, user, machine])),
+        host: host.map_or(0, |host| number([pid, "", host])),
     }
-    let names = serde_json::json!([payload["udi"]["pid"], request["user"], request["machine"]]);
-    let [a, b, c, d, e, f, g, h, ..] = sha256(names.to_string().as_bytes());
-    u64::from_le_bytes([a, b, c, d, e, f, g, h])
 }

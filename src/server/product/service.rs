@@ -286,8 +286,7 @@ impl Service {
             if let (Some(instance), Asked::Authorize(usage)) = (known, &mut asked) {
                 run.leave_to_run(&state, instance, usage);
             }
-            let account = known.and_then(|known| account_of(&state, known.va));
-            sender.run_lease = account.map_or(0, |account| run.lease(&state, account.id));
+            sender.run_lease = known.map_or(0, |known| run.lease_of(&state, known));
             let asker = known.and_then(|known| Asker::of(number, &sender, known));
             let may_free = known.is_some_and(|known| state.renews(known));
             (asker, may_free, for_the_log(sender, known), known.and_then(|known| synchronized(&state, known)))

@@ -32,7 +32,7 @@ impl Server {
     }
 
     fn by_token(&self, installation: u64) -> RunOrigin {
-        RunOrigin::Token { hash: self.token, installation }
+        RunOrigin::Token { hash: self.token, installation, host: installation }
     }
 
     fn by_product(&self, product: usize) -> RunOrigin {
@@ -114,11 +114,26 @@ fn a_run_spends_no_use_of_its_token_and_leaves_no_registration() {
 }
 
 #[test]
+fn runs_outlast_their_token_on_the_hosts_where_they_have_run_until_it_is_revoked() {
+    let mut server = Server::counting_runs();
+    let hash = [9; 32];
+    server.run(create_token(server.vas[0], hash, 30, 1_000, false));
+    let on_host = |host| RunOrigin::Token { hash, installation: 0, host };
+    server.start_run(on_host(1));
+    server.start_run(on_host(0));
+    server.now += 31 * Millis::DAY;
+    server.start_run(on_host(1));
+    assert_eq!([0, 2].map(|host| server.try_run(on_host(host))), [Err(Reason::TokenExpired); 2]);
+    server.run(Command::RevokeToken { token: server.state.token_by_hash(&hash).unwrap().id });
+    assert_eq!(server.try_run(on_host(1)), Err(Reason::TokenRevoked));
+}
+
+#[test]
 fn a_run_needs_a_valid_token_for_several_products_or_the_key_of_a_product() {
     let mut server = Server::counting_runs();
     let single_use = [9; 32];
     server.run(create_token(server.vas[0], single_use, 30, 1, false));
-    assert_eq!(server.try_run(RunOrigin::Token { hash: single_use, installation: 0 }), Err(Reason::Invalid));
+    assert_eq!(server.try_run(RunOrigin::Token { hash: single_use, installation: 0, host: 0 }), Err(Reason::Invalid));
 
     let run = server.start_run(server.by_token(0));
     let wrong_key = RunOrigin::Product { instance: server.products[0], key_hash: [9; 32] };

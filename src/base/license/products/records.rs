@@ -152,8 +152,8 @@ pub struct Holder {
 /// What entitles a run to register.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RunOrigin {
-    /// A token that is not for jobs. See [`Holder::installation`].
-    Token { hash: Digest32, installation: u64 },
+    /// A token that is not for jobs. See [`Holder::installation`] and [`crate::RunHost::host`].
+    Token { hash: Digest32, installation: u64, host: u64 },
     /// The key of a registered product.
     Product { instance: InstanceId, key_hash: Digest32 },
 }

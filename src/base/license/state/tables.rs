@@ -32,7 +32,7 @@ use crate::secrets::Sealing;
 use crate::server::{Advertised, HostPeriod, Member, Meta, RoleChange, Settings, StoredAddressNote, UsedHosts};
 use crate::synchronization::{Conversion, SentAdvice};
 use crate::terms::License;
-use crate::tokens::Token;
+use crate::tokens::{RunHost, Token};
 use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -271,6 +271,7 @@ records! {
     71 DailyCharge(day: u64, va: VirtualAccountId, license: LicenseId, payer: Arc<Payer>) = map DailyCharge, daily_charges;
     72 ChargingStart = maybe ChargingStart, charging_start;
     73 NamedUser(va: VirtualAccountId, id: InstanceId) = map NamedUser, named_users;
+    74 RunHost(token: TokenId, host: u64) = map RunHost, run_hosts;
 }
 
 impl State {

@@ -1,11 +1,11 @@
 //! Registration tokens.
 
 use super::{
-    MAX_TOKEN_DAYS, MAX_TOKEN_REJECTIONS, MAX_TOKEN_USES, MAX_TOKENS_PER_VIRTUAL_ACCOUNT, MIN_TOKEN_DAYS, Token,
-    TokenRejection,
+    MAX_RUN_HOSTS, MAX_TOKEN_DAYS, MAX_TOKEN_REJECTIONS, MAX_TOKEN_USES, MAX_TOKENS_PER_VIRTUAL_ACCOUNT,
+    MIN_TOKEN_DAYS, RunHost, Token, TokenRejection,
 };
 use crate::allocation::MemberKind;
-use crate::basics::{MAX_NAME, MAX_TEXT, Millis, Reason, Refusal, TokenId, at, inputs, refuse};
+use crate::basics::{Digest32, MAX_NAME, MAX_TEXT, Millis, Reason, Refusal, TokenId, at, inputs, refuse};
 use crate::command::Command;
 use crate::history::{Severity, Subject};
 use crate::messages::{Address, EventValues, Product};
@@ -106,6 +106,7 @@ impl Apply<'_> {
             token.revoked = true;
             token.rejections.clear();
         });
+        self.forget_run_hosts(id);
         self.inform_about(account, EventValues::TokenRevoked { token: id }, concerns);
         Ok(Outcome::Done)
     }
@@ -210,7 +211,33 @@ impl Apply<'_> {
         self.state.tokens.edit(&id, self.changes).map(change);
     }
 
+    /// Checks the token of a run, and remembers its machine for the time when the token has expired or is used up.
+    pub fn use_token_for_run(&mut self, hash: &Digest32, host: u64) -> Result<(), Refusal> {
+        let token = self.known_token(hash)?;
+        let id = token.id;
+        if token.revoked || !self.state.run_hosts.contains_key(&(id, host)) {
+            self.check_token(token)?;
+            if !token.admits_runs() {
+                return Err(refuse(Reason::Invalid, format!("Token {id} does not register runs.")));
+            }
+            let can_run_out = token.expiry().is_some() || token.max_uses > 0;
+            if can_run_out && host != 0 && self.state.run_hosts.len() < MAX_RUN_HOSTS {
+                self.state.run_hosts.put(RunHost { token: id, host }, self.changes);
+            }
+        }
+        self.use_token(id, false);
+        Ok(())
+    }
+
+    fn forget_run_hosts(&mut self, id: TokenId) {
+        let keys = self.state.run_hosts.range((id, 0)..=(id, u64::MAX)).map(|(key, _)| *key);
+        for key in Vec::from_iter(keys) {
+            self.state.run_hosts.remove(&key, self.changes);
+        }
+    }
+
     pub fn drop_token(&mut self, id: TokenId) {
+        self.forget_run_hosts(id);
         if let Some(token) = self.state.tokens.remove(&id, self.changes) {
             self.state.index.remove_token(&token);
         }

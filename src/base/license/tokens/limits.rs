@@ -13,3 +13,5 @@ pub const MIN_TOKEN_DAYS: u64 = 1;
 pub const MAX_TOKEN_DAYS: u64 = 365;
 /// How many products can register with a token by default.
 pub const TOKEN_USES: u64 = 1_000;
+/// All [`crate::RunHost`]s. Containers each invent a host name. The runs on further machines need a valid token.
+pub const MAX_RUN_HOSTS: usize = 500_000;

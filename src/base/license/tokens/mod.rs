@@ -8,9 +8,10 @@ mod records;
 
 pub(crate) use limits::MAX_TOKEN_REJECTIONS;
 pub use limits::{
-    MAX_TOKEN_DAYS, MAX_TOKEN_USES, MAX_TOKENS_PER_VIRTUAL_ACCOUNT, MIN_TOKEN_DAYS, TOKEN_DAYS, TOKEN_USES,
+    MAX_RUN_HOSTS, MAX_TOKEN_DAYS, MAX_TOKEN_USES, MAX_TOKENS_PER_VIRTUAL_ACCOUNT, MIN_TOKEN_DAYS, TOKEN_DAYS,
+    TOKEN_USES,
 };
-pub use records::{Token, TokenBinding, TokenRejection};
+pub use records::{RunHost, Token, TokenBinding, TokenRejection};
 
 use crate::basics::{Digest32, TokenId, VirtualAccountId};
 use crate::state::{Index, State};

@@ -48,6 +48,15 @@ pub struct TokenBinding {
     pub group_name: Option<(VirtualAccountId, String)>,
 }
 
+/// A machine on which a product has had runs with a token. A registered product outlasts the expiry and the uses of its
+/// token, and so do the runs on this machine, which leave no registration.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RunHost {
+    pub token: TokenId,
+    /// A hash of the product ID and the name of the machine. 0 stands for an unknown machine, and is never stored.
+    pub host: u64,
+}
+
 /// A product that could not register, because its token had expired, was used up or was revoked.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TokenRejection {

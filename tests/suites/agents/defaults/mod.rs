@@ -73,9 +73,8 @@ fn live(random: &mut StdRng) {
     for today in FIRST_DAY.series(1.day()).take(DAYS) {
         if !matches!(today.weekday(), Weekday::Saturday | Weekday::Sunday) {
             year.site.go_to(at(today, 9));
-            // Each run of SEAT needs a valid token, so the administrator must extend an expired one first.
-            year.let_credentials_expire(today);
             year.work(today);
+            year.let_credentials_expire(today);
             year.read_alerts(today);
         }
         let commands = year.products.iter_mut().flat_map(|product| product.subscription.bill(today, random));

@@ -78,7 +78,7 @@ fn as_run() -> Sender {
 fn runs(server: &mut Server, account: AccountId) {
     let product = server.install();
     server.ask(product, &[("MODULE", 1)], user("ann"));
-    let by_token = RunOrigin::Token { hash: TOKEN, installation: 77 };
+    let by_token = RunOrigin::Token { hash: TOKEN, installation: 77, host: 78 };
     let origins = [run_of(&server.state, product), by_token.clone(), by_token];
     let responses = origins.map(|origin| server.start_run(origin));
     assert_eq!(responses.each_ref().map(|response| response.licenses.len()), [2, 2, 1]);

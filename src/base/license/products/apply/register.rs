@@ -151,7 +151,7 @@ impl Apply<'_> {
         Ok(Outcome::Registered(registered))
     }
 
-    pub(super) fn known_token(&self, hash: &Digest32) -> Result<&Token, Refusal> {
+    pub fn known_token(&self, hash: &Digest32) -> Result<&Token, Refusal> {
         let unknown = || refuse(Reason::TokenUnknown, "This registration token is not known here; create a new one.");
         self.state.token_by_hash(hash).ok_or_else(unknown)
     }

@@ -25,7 +25,7 @@ impl Apply<'_> {
         newcomer.check()?;
         job_host.iter().try_for_each(|host| inputs::text("host name", host, MAX_TEXT))?;
         let (entry, installation) = match origin {
-            RunOrigin::Token { hash, installation } => (Entry::of(self.known_token(hash)?), *installation),
+            RunOrigin::Token { hash, installation, .. } => (Entry::of(self.known_token(hash)?), *installation),
             RunOrigin::Product { instance, key_hash } => self.entry_by_product(*instance, key_hash)?,
         };
         let account = self.active_account(self.va(entry.va)?.account)?.id;
@@ -38,14 +38,7 @@ impl Apply<'_> {
         check_certificate(certificate, self.now)?;
         self.check_room()?;
         match origin {
-            RunOrigin::Token { hash, .. } => {
-                let token = self.known_token(hash)?;
-                self.check_token(token)?;
-                if !token.admits_runs() {
-                    return Err(refuse(Reason::Invalid, format!("Token {} does not register runs.", token.id)));
-                }
-                self.use_token(entry.token, false);
-            }
+            RunOrigin::Token { hash, host, .. } => self.use_token_for_run(hash, *host)?,
             RunOrigin::Product { instance, .. } => self.note_run_of(*instance, installation),
         }
         let holder = Holder { installation, ..entry.holder.as_deref().cloned().unwrap_or_default() };

@@ -115,7 +115,7 @@ impl Apply<'_> {
         separately: bool,
     ) -> Result<LastAnswer, Refusal> {
         let account = self.may_ask(instance)?;
-        if sender.run_lease > 0 && sender.borrow_days.is_some() {
+        if sender.run_lease > 0 && sender.borrow_days > Some(0) {
             self.settle_run(instance);
         }
         check_borrower(instance, sender)?;
