@@ -79,7 +79,8 @@ fn types() -> Types {
                     item => item,
                 };
                 match item {
-                    Item::Struct(item) if has(&item.attrs, "derive", "Serialize") => {
+                    // `Policy` derives only its reader.
+                    Item::Struct(item) if has(&item.attrs, "derive", "Serialize") || item.ident == "Policy" => {
                         found.insert(format!("{name}::{}", item.ident), fields(&item.fields));
                     }
                     Item::Enum(item) if has(&item.attrs, "derive", "Serialize") => {

@@ -48,7 +48,15 @@ pub fn requests() -> Vec<Requests> {
     addresses(&mut server);
     named_users(&mut server);
     wrong_time(&mut server);
-    vec![server.requests, defaults(11).requests, counting::requests()]
+    vec![server.requests, defaults(11).requests, upgrade_with_a_product(), counting::requests()]
+}
+
+/// The chargeback must take in a product from before the upgrade.
+fn upgrade_with_a_product() -> Requests {
+    let mut server = defaults(11);
+    server.run(Command::UseDataVersion { version: 12 });
+    assert!(server.state.instance_count() > 0);
+    server.requests
 }
 
 fn addresses(server: &mut Server) {
