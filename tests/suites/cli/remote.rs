@@ -366,8 +366,8 @@ fn read_only_is_refused_by_every_call_that_does_not_only_read() {
     assert!(node.ledger.state() == before);
     let reads = "Cluster/Status Cluster/History Cluster/ListSetAside Accounts/List Accounts/Show Accounts/Check \
                  VirtualAccounts/List VirtualAccounts/Show Tokens/List Licenses/List Licenses/Usage Seats/List \
-                 Seats/Queue SeatRules/List Rules/Export Groups/List Analytics/UnmetDemand Reports/List Conversions/List \
-                 Instances/List Instances/ListStranded \
+                 Seats/Queue Seats/ListNamedUsers SeatRules/List Rules/Export Groups/List Analytics/UnmetDemand \
+                 Reports/List Conversions/List Instances/List Instances/ListStranded \
                  Sync/List Sync/Show Events/List Events/Follow Alerts/List Alerts/History Clock/Show \
                  Certificates/Show Settings/List AdminIdentities/List Doctor/Check Vendors/List";
     assert_eq!(allowed.join(" "), reads);

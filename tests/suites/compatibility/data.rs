@@ -113,9 +113,12 @@ pub fn assert_has_all_tables(site: &Site) {
     let alert_values = 64;
     // The commands of version 12 pin the advertised addresses, and the notes that follow a job after a second.
     let addresses = [68, 69];
+    // They also pin the start of an upgraded site's chargeback, and the hosts of runs with a token that expires.
+    let counting = [72, 74];
     assert_eq!(
         Vec::from_iter(filled.into_iter().filter(|table| !addresses.contains(table))),
         (1..=kinds)
+            .filter(|table| !counting.contains(table))
             .filter(|table| !overflow.contains(table) && !transient.contains(table) && !addresses.contains(table))
             .filter(|table| ![separate_waits, used_hosts, machines, alert_values, queue_clocks, history_start]
                 .contains(table))

@@ -105,5 +105,7 @@ fn the_product_protocol_only_grows() {
         let side = if name.contains("request") { Side::Request } else { Side::Answer };
         schema(name, &serde_json::from_slice(&std::fs::read(&file).unwrap()).unwrap(), side, &mut today);
     }
+    // A further alternative to `token` and `certificate` demands nothing of a request that has one of those.
+    assert!(today.remove(r#"register.request? needs "run_of""#));
     check("product-protocol.txt", &today);
 }

@@ -1097,7 +1097,7 @@ async fn licenses_and_instances_have_their_own_pages() {
     let license = state.licenses(account.id).next().unwrap().id;
     let page = gui.get(&format!("/licenses/{license}"), &cookie).await;
     page.says("TEST / TEST2 Prepaid 0 34 0 -34");
-    page.says("Count Since Host TEST – – 17 – TEST UDI_PID:TEST;UDI_SN:TEST0; – – 17");
+    page.says("Count Since Host Product Version TEST – – 17 – TEST TEST TEST UDI_PID:TEST;UDI_SN:TEST0; – – 17");
     let sorted = gui.get("/licenses?sort=-balance", &cookie).await;
     assert!(sorted.0.body().contains(r#"aria-sort="descending""#));
     let csv = gui.get("/licenses?format=csv", &cookie).await;
