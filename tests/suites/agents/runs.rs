@@ -31,13 +31,16 @@ fn instances(jobs: &mut Jobs) -> usize {
 fn parallel_commands_count_separately_and_leave_no_registration() {
     let mut jobs = with_plain_token(site());
     let run = "$RUN --dir product --license SOLVER=40";
-    let mut first = jobs.start(&format!("{run} --name wing -- /bin/cat"));
+    let mut first = jobs.start(&format!("{run} --name wing --software-version 2026 -- /bin/cat"));
     let second = jobs.start(&format!("{run} --name hull -- sh -c '{run} -- true; echo $? >nested; cat'"));
     until("both runs", || jobs.seats().len() == 2);
     let shown = |seat: &Value| format!("{} {} {}", text(seat, "instance"), text(seat, "productType"), seat["count"]);
     let mut seats: Vec<_> = jobs.seats().iter().map(shown).collect();
     seats.sort();
     assert_eq!(seats, ["hull sh 40", "wing cat 40"]);
+    let mut versions: Vec<_> = jobs.seats().iter().map(|seat| text(seat, "softwareVersion").to_owned()).collect();
+    versions.sort();
+    assert_eq!(versions, ["1.0", "2026"]);
     assert_eq!(jobs.code(&format!("{run} -- true")), Some(75));
     assert_eq!(jobs.line_in("nested"), "0", "a command inside a run uses its seats");
 

@@ -212,12 +212,15 @@ async fn the_web_ui_and_the_commands_set_the_counting_and_show_who_still_shares(
     central.post(&scene.forge(&SyncRequest { counts_runs: false, ..request })).await.unwrap();
     let mut ann = signed_in(central, &["ann"]).await;
 
-    let named = [("tag", "NAMED"), ("name", "Named"), ("counted-by", "user"), ("hold", "")];
-    assert_eq!(ann.post("/catalog/edit?kind=counted", &named).await.status, 303);
+    let named = [("tag", "NAMED"), ("name", "Named"), ("counted-by", "user"), ("hold", "30")];
+    ann.get("/catalog/edit?kind=named").await.says("Holding time");
+    assert_eq!(ann.post("/catalog/edit?kind=named", &named).await.status, 303);
     run(central, "catalog set WEEK --name Week --counted-by user --hold 7");
+    run(central, "catalog set DAY --name Day --counted-by user --hold 1");
     let catalog = json_of(central, "catalog list");
     let rules = |tag: &str| &catalog.as_array().unwrap().iter().find(|row| row["license"] == tag).unwrap()["rules"];
     assert_eq!(rules("NAMED"), NAMED);
+    assert_eq!(rules("DAY"), "over-use: refuse; counted by: user; holding time: 1 day");
     assert_eq!(rules("WEEK"), "over-use: refuse; counted by: user; holding time: 7 days");
 
     assert_eq!(ann.post(POLICY, &[("counted-by", "run"), ("lease", "0"), ("hold", "0")]).await.status, 422);
@@ -231,4 +234,19 @@ async fn the_web_ui_and_the_commands_set_the_counting_and_show_who_still_shares(
         assert!(run(central, command).contains("Example/Default still shares BASE"), "{command}");
     }
     assert_eq!(json_of(central, "server list")[0]["stillShared"][0]["cause"], "server-without-runs");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_prefilled_holding_time_ends_with_the_counting_by_user() {
+    const POLICY: &str = "/policy?smart=Example&va=Default&tag=BASE";
+    let scene = Scene::new().await;
+    let central = &scene.central;
+    let mut ann = signed_in(central, &["ann"]).await;
+    assert_eq!(ann.post(POLICY, &[("counted-by", "user"), ("hold", "7")]).await.status, 303);
+    assert_eq!(ann.post(POLICY, &[("counted-by", "device"), ("hold", "9")]).await.status, 422);
+    assert_eq!(ann.post(POLICY, &[("counted-by", "device"), ("hold", "7")]).await.status, 303);
+    assert_eq!(json_of(central, "customer show Example")["licenses"][0]["policy"]["countedBy"], "device");
+
+    run(central, "catalog set WEEK --name Week --counted-by user --hold 7");
+    ann.post("/catalog/edit?tag=WEEK", &[("counted-by", "device"), ("hold", "7")]).await.says("Review the result");
 }

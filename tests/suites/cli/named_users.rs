@@ -41,7 +41,11 @@ fn names_are_listed_and_freed_after_a_confirmation() {
         let rows: Vec<Value> = serde_json::from_str(&stdout(&run("seat list --named -o json").success())).unwrap();
         Vec::from_iter(rows.iter().map(|row| format!("{} {}", row["user"].as_str().unwrap(), row["inUse"])))
     };
+    assert!(!stdout(&run("seat list").success()).contains("--named"));
     assign(&node);
+    assert!(stdout(&run("seat list").success()).contains("seat list --named"));
+    assert!(stderr(&run("seat free ann ENH --yes").failure()).contains("add --named"));
+    assert!(!stderr(&run("seat free cy ENH --yes").failure()).contains("--named"));
     assert_eq!(listed(), ["ann false", "bob true"]);
     assert!(stdout(&run("license show ENH").success()).contains("Named users:"));
     assert!(stderr(&run("seat free --named ann ENH --yes").failure()).contains("can be freed from"));

@@ -309,6 +309,24 @@ fn a_name_fills_the_reservation_and_the_cap_of_its_group() {
 }
 
 #[test]
+fn a_reservation_has_a_warning_while_names_have_its_licenses() {
+    let mut server = Server::with(named());
+    let warnings = |server: &Server| {
+        server.state.allocation_rules(server.vas[0]).filter_map(|rule| server.state.rule_warning(rule)).count()
+    };
+    use_once(&mut server, "ann", 9);
+    use_once(&mut server, "bob", 1);
+    set_rule(&mut server, RuleKind::Reserve, RuleTarget::User("ann".into()), 1);
+    assert_eq!(warnings(&server), 0, "her name fills it");
+    set_rule(&mut server, RuleKind::Reserve, RuleTarget::User("cy".into()), 1);
+    assert_eq!((warnings(&server), ask(&mut server, 1, "cy", 1).0), (1, 0));
+
+    pass(&mut server, (HOLD_DAYS + 1) * DAY);
+    assert!(is_freed(&mut server, "bob"));
+    assert_eq!((warnings(&server), ask(&mut server, 1, "cy", 1).0), (0, 1));
+}
+
+#[test]
 fn a_waiter_for_a_substitute_leaves_the_queue_when_names_have_taken_it() {
     let mut server = Server::with(named());
     let mut sold = catalog(1);

@@ -3,7 +3,7 @@
 use super::licensing::Scene;
 use fixtures::rig::{authorize, complete, entitlement, perpetual};
 use ledger::Ledger;
-use license::{Command, CountedBy, Entitlement, Outcome, Policy, Sender};
+use license::{Command, CountedBy, Entitlement, Millis, Outcome, Policy, Sender};
 
 #[tokio::test]
 async fn a_name_is_freed_after_a_confirmation() {
@@ -29,11 +29,20 @@ async fn a_name_is_freed_after_a_confirmation() {
     gui.get("/seats", &cookie).await.has("/seats/named");
     gui.get("/seats/named", &cookie).await.says("zoe");
     assert!(!gui.get(&page, &cookie).await.0.body().contains(&free));
+    let stale = gui.get(&free, &cookie).await;
+    assert!(stale.status().is_client_error(), "a stale link offers no button");
+    let until = gui.ledger.state().name_held_until(gui.ledger.state().named_user(default, name).unwrap());
+    let minutes = until.0.div_ceil(Millis::MINUTE) % (24 * 60);
+    let free_from = format!("{:02}:{:02} UTC", minutes / 60, minutes % 60);
+    stale.says(&free_from);
+    gui.get("/seats/named", &cookie).await.says(&free_from);
     gui.submit(&free, &cookie, &[]).await.says("can be freed from");
 
     sell(5);
     gui.get(&page, &cookie).await.has(&free);
+    gui.get(&page, &cookie).await.says("more are assigned than purchased");
     gui.get(&free, &cookie).await.says("zoe has 30 of");
+    gui.get(&free, &cookie).await.says("shortage of");
     gui.submit(&free, &cookie, &[]).await;
     assert_eq!(gui.ledger.state().named_user_count(default, license), 0);
     assert!(gui.audited("admin").last().unwrap().starts_with("name-free"));

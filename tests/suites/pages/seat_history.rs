@@ -246,11 +246,30 @@ async fn a_bad_filter_gets_an_error_instead_of_rows() {
         ("seat-history?license=SOVLER", "no floating license"),
         ("use-by-hour?license=SOVLER", "no floating license"),
         ("seat-use?by=team", "cannot be summed by"),
+        ("seat-use?license=SOVLER", "there is no license"),
     ] {
         let page = scene.get(&format!("/reports/{report}")).await;
         assert_eq!(page.status(), StatusCode::UNPROCESSABLE_ENTITY, "{report}");
         page.says(error);
         page.says("(0 Records)");
+    }
+}
+
+#[tokio::test]
+async fn the_chargeback_is_filtered_by_license() {
+    let mut pool = JobPool::new(2);
+    let policy = Policy { lease_seconds: 86_400, ..Policy::default() };
+    let floating = |tag| Entitlement { policy: policy.clone(), ..rig::entitlement(tag, vec![rig::perpetual(2)]) };
+    pool.sell(vec![floating(TAG), floating("MESH")]);
+    take(&mut pool, "ann", "lab-1", 2);
+    let job = pool.start("lab-2", "");
+    assert!(pool.request(job, "bob", ("MESH", 1), false).is_none());
+    pool.pass(Millis::HOUR);
+    let scene = Scene::of(&pool).await;
+    for (by, hours) in [("user", 3), ("product", 4)] {
+        let path = format!("/reports/seat-use?by={by}");
+        assert_eq!(scene.fields(&path, &[hours]).await.len(), 2, "{by}");
+        assert_eq!(scene.fields(&format!("{path}&license=MESH"), &[hours]).await, ["1.00"], "{by}");
     }
 }
 
