@@ -262,7 +262,8 @@ impl Service {
     }
 
     /// The time of the node's clock.
-    pub(super) fn now(&self) -> Millis {
+    #[must_use]
+    pub fn now(&self) -> Millis {
         (self.parts.clock)()
     }
 

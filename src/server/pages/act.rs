@@ -98,7 +98,7 @@ done! {
     RulesApplied "rules-applied" "Rule file applied.",
     GroupDeleted "group-deleted" "Group deleted.",
     SeatFreed "seat-freed" "Seat freed.",
-    NameFreed "name-freed" "Name freed. Another user can now take its licenses.",
+    NameFreed "name-freed" "Name freed.",
     WaitCancelled "wait-cancelled" "Removed from the queue.",
     Dismissed "dismissed" "Product dismissed.",
     ReporterRemoved "reporter-removed" "Product removed. Central keeps its usage totals.",

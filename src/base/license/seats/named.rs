@@ -176,6 +176,12 @@ impl State {
         name.since.plus(self.license(name.license).and_then(|license| license.policy.holding_time()).unwrap_or(0))
     }
 
+    /// Whether its holding time has not ended, but does not apply because more are assigned than purchased.
+    #[must_use]
+    pub fn is_holding_time_waived(&self, name: &NamedUser) -> bool {
+        self.meta.expiry < self.name_held_until(name) && self.beyond_purchase(name.pool()) > 0
+    }
+
     /// Whether an administrator can free a name at `now`.
     ///
     /// # Errors

@@ -36,7 +36,8 @@ pub(super) fn message(state: &State, name: &license::NamedUser, now: Millis) -> 
         virtual_account: va.map(|va| va.name.clone()).unwrap_or_default(),
         count: name.count,
         since: time(name.since),
-        free_from: time(state.name_held_until(name)),
+        // Lists omit the seconds, and must not show a minute in which it still cannot be freed.
+        free_from: time(Millis(state.name_held_until(name).0.next_multiple_of(Millis::MINUTE))),
         in_use: state.is_name_in_use(name),
         can_be_freed: state.check_name_can_be_freed(name, now).is_ok(),
     }

@@ -30,17 +30,26 @@ pub const COLUMNS: &[Column] = &[
     numbers("Count").by("count"),
     column("Since").by("since"),
     column("Free From").by("freeFrom"),
-    column("In Use").by("inUse"),
+    column("Used by Product").by("inUse"),
 ];
 
+fn find<'a>(scope: &Scope<'a>, id: u64) -> Option<&'a license::NamedUser> {
+    let state = scope.state;
+    scope.vas.iter().find_map(|(_, va)| state.named_user(va.id, InstanceId(id)))
+}
+
 pub fn row(scope: &Scope<'_>, name: &NamedUser, may: bool) -> Row {
+    let mut free_from = Cell::from(when(&name.free_from));
+    if name.can_be_freed && find(scope, name.id).is_some_and(|name| scope.state.is_holding_time_waived(name)) {
+        free_from = free_from.below("Or now: more are assigned than purchased");
+    }
     let cells = cells![
         if name.user.is_empty() { "[erased]" } else { name.user.as_str() },
         link(&name.license, format!("/licenses/{}", name.license_id)),
         scope.place_link(&name.account, &name.virtual_account),
         name.count,
         Cell::from(when(&name.since)),
-        Cell::from(when(&name.free_from)),
+        free_from,
         if name.in_use { "Yes" } else { "No" }
     ];
     let free = || Verb::link("Free", format!("{HREF}/{}/{}/free", name.license_id, name.id));
@@ -83,14 +92,29 @@ async fn confirm(
     let state = app.state();
     let gone = || AdminError::new(Kind::NotFound, "this name is already free");
     let scope = viewer.everything(&state);
-    let name = scope.vas.iter().find_map(|(_, va)| state.named_user(va.id, InstanceId(id)));
-    let name = name.filter(|name| name.license.0 == license).ok_or_else(gone)?;
+    let name = find(&scope, id).filter(|name| name.license.0 == license).ok_or_else(gone)?;
     viewer.require(Action::ManageInstances, Place::VirtualAccount(name.va), &state)?;
+    state.check_name_can_be_freed(name, app.context.service.now()).map_err(AdminError::from)?;
     let license = state.license(name.license).ok_or_else(gone)?;
     let user = if name.user().is_empty() { "An erased user" } else { name.user() };
     let what = format!("{user} has {} of {} since {}.", name.count, license.name, name.since.day());
-    let next = "These become available immediately, and stay with the next user who takes them.";
-    Confirm::new(frame(&state, &viewer, seats::HREF, "Free name"), "Free name", &[&what, next], HREF).page()
+    let shortage = state.pool(name.va, name.license).map_or(0, license::Pool::shortage);
+    let effect = effect_of_freeing(name.count, shortage);
+    let mut says = vec![what.as_str(), effect.as_str()];
+    if state.is_holding_time_waived(name) {
+        says.push("You can free this name before its holding time ends, because more are assigned than purchased.");
+    }
+    Confirm::new(frame(&state, &viewer, seats::HREF, "Free name"), "Free name", &says, HREF).page()
+}
+
+fn effect_of_freeing(count: u64, shortage: u64) -> String {
+    if shortage == 0 {
+        "These return to the pool, and stay with the next user who takes them.".to_owned()
+    } else if count <= shortage {
+        format!("These only count against the shortage of {shortage}, so no license becomes free for another user.")
+    } else {
+        format!("These first cover the shortage of {shortage}, which leaves {} for other users.", count - shortage)
+    }
 }
 
 async fn free(Of(app): Of<Arc<App>>, Path((license, id)): Path<(u64, u64)>, Posted { viewer, form }: Posted) -> Answer {
