@@ -3,6 +3,7 @@
 use super::Context;
 use super::error::CliError;
 use super::instance::Named;
+use super::output::Format;
 use super::place::{Place, Search};
 use super::terminal::Yes;
 use clap::Subcommand;
@@ -73,11 +74,16 @@ enum Verb {
     #[command(after_help = "Examples:\n  licraft seat free desk-7 'Operator Console' --yes\n  \
                       licraft seat free --named ann CAD")]
     Free {
-        #[command(flatten)]
-        named: Named,
+        /// The product's ID, host name, PID:SN, or the name that `list` shows. With --named, the user, or id:ID from
+        /// `licraft seat list --named`.
+        #[arg(value_name = "INSTANCE_OR_USER")]
+        instance: String,
+        /// Name or id:ID of the account; only needed if names are not unique.
+        #[arg(long, value_name = "ACCOUNT")]
+        account: Option<String>,
         /// Name, entitlement tag or id:ID.
         license: String,
-        /// Free a named user. Instead of an instance, give the user, or id:ID from `licraft seat list --named`.
+        /// Free a named user instead of a product's seats.
         #[arg(long = "named")]
         is_named: bool,
         /// Name or id:ID of the virtual account; only needed if the user has the license in several.
@@ -106,6 +112,12 @@ impl From<Filter> for ListSeatsRequest {
     }
 }
 
+/// An older server rejects the call, which must not fail a list that is already printed.
+async fn has_named_users(request: ListSeatsRequest, context: &Context) -> bool {
+    let reply = context.call(ListSeatsRequest { limit: 1, ..request }, SeatsClient::list_named_users).await;
+    reply.is_ok_and(|reply| !reply.named_users.is_empty())
+}
+
 pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
     match args.verb {
         Verb::List { filter, is_named: true } => {
@@ -113,8 +125,12 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
             context.list("named users", &reply.named_users, NAMED_COLUMNS);
         }
         Verb::List { filter, is_named: false } => {
-            let reply = context.call(ListSeatsRequest::from(filter), SeatsClient::list).await?;
+            let request = ListSeatsRequest::from(filter);
+            let reply = context.call(request.clone(), SeatsClient::list).await?;
             context.list("seats in use", &reply.seats, COLUMNS);
+            if context.format == Format::Table && has_named_users(request, context).await {
+                context.say("Some licenses are assigned to named users; `licraft seat list --named` shows them.");
+            }
         }
         Verb::Queue(filter) => {
             let reply = context.call(ListSeatsRequest::from(filter), SeatsClient::queue).await?;
@@ -138,16 +154,16 @@ pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
             let done = format!("{} was removed from the queue.", request.instance);
             context.change(&done, request, WaitersClient::cancel).await?;
         }
-        Verb::Free { named, license, is_named: true, virtual_account, yes } => {
-            let InstanceRef { account, instance: user } = named.into();
+        Verb::Free { instance: user, account, license, is_named: true, virtual_account, yes } => {
+            let account = account.unwrap_or_default();
             yes.confirm(&format!("Free the {license} licenses that are assigned to {user}?"))?;
             let done = format!("{license} is no longer assigned to {user}.");
             let virtual_account = virtual_account.unwrap_or_default();
             let request = FreeNamedUserRequest { account, license, user, virtual_account };
             context.change(&done, request, SeatsClient::free_named_user).await?;
         }
-        Verb::Free { named, license, is_named: false, yes, .. } => {
-            let InstanceRef { account, instance } = named.into();
+        Verb::Free { instance, account, license, is_named: false, yes, .. } => {
+            let account = account.unwrap_or_default();
             yes.confirm(&format!("Free the {license} seats held by {instance}?"))?;
             let done = format!("{instance} no longer has a seat of {license}.");
             context.change(&done, FreeSeatRequest { account, instance, license }, SeatsClient::free).await?;

@@ -6,7 +6,7 @@ use crate::Permit;
 use crate::view::{View, account_name, id, missing, vendor_name};
 use license::{Action, Command, InstanceId, Millis, Place, State};
 use net::{AdminError, Kind};
-use proto::admin::{FreeNamedUserRequest, ListSeatsRequest, NamedUser, VirtualAccountRef};
+use proto::admin::{FreeNamedUserRequest, InstanceRef, ListSeatsRequest, NamedUser, VirtualAccountRef};
 use proto::time;
 
 pub(super) fn list(
@@ -44,6 +44,26 @@ pub(super) fn message(state: &State, name: &license::NamedUser, now: Millis) -> 
 }
 
 pub(super) fn free(view: View<'_>, request: &FreeNamedUserRequest) -> Result<(Permit, Command), AdminError> {
+    let name = find(view, request)?;
+    let permit = view.permit(Action::ManageInstances, Place::VirtualAccount(name.va))?;
+    Ok((permit, Command::FreeName { va: name.va, name: name.id }))
+}
+
+/// Changes the hint of `error` if the product instance that was not found is a named user of the license.
+pub(super) fn suggest(view: View<'_>, instance: &InstanceRef, license: &str, error: AdminError) -> AdminError {
+    let request = FreeNamedUserRequest {
+        account: instance.account.clone(),
+        license: license.to_owned(),
+        user: instance.instance.clone(),
+        ..Default::default()
+    };
+    if error.kind == Kind::NotFound && find(view, &request).is_ok() {
+        return error.hint("add --named to free the named user");
+    }
+    error
+}
+
+fn find<'a>(view: View<'a>, request: &FreeNamedUserRequest) -> Result<&'a license::NamedUser, AdminError> {
     let state = view.state;
     let account = view.account_with(&request.account, &request.license)?;
     let license = view.license(account, &request.license)?.id;
@@ -54,20 +74,14 @@ pub(super) fn free(view: View<'_>, request: &FreeNamedUserRequest) -> Result<(Pe
         Some(id) => state.named_user(va.id, InstanceId(id)).filter(|name| name.license == license),
         None => state.named_user_called(va.id, license, user),
     });
-    let name = match Vec::from_iter(found)[..] {
-        [only] => only,
-        [] => return Err(missing("named user", user, "seat list --named").at("user")),
-        _ => {
-            return Err(AdminError::new(
-                Kind::Invalid,
-                format!("`{user}` has this license in several virtual accounts"),
-            )
+    let names = Vec::from_iter(found);
+    match names[..] {
+        [only] => Ok(only),
+        [] => Err(missing("named user", user, "seat list --named").at("user")),
+        _ => Err(AdminError::new(Kind::Invalid, format!("`{user}` has this license in several virtual accounts"))
             .at("virtual_account")
             .hint("choose one with --virtual-account; ")
             .command("seat list --named")
-            .then(" shows them"));
-        }
-    };
-    let permit = view.permit(Action::ManageInstances, Place::VirtualAccount(name.va))?;
-    Ok((permit, Command::FreeName { va: name.va, name: name.id }))
+            .then(" shows them")),
+    }
 }

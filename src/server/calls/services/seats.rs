@@ -52,7 +52,9 @@ impl proto::calls::Seats for Service {
         let command = |view: View<'_>| {
             let instance = match view.held_back(&named, &license)? {
                 Some(removed) => removed,
-                None => view.instance(&found?, &[])?,
+                None => found
+                    .and_then(|found| view.instance(&found, &[]))
+                    .map_err(|error| named_users::suggest(view, &named, &license, error))?,
             };
             let permit = view.permit(Action::ManageInstances, Place::VirtualAccount(instance.va))?;
             let account = account_name(view.state, view.state.virtual_account(instance.va).map(|va| va.account));
