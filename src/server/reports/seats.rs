@@ -1,6 +1,7 @@
 //! The chargeback: for how long products held licenses, and waited for floating seats.
 
 use super::history::Held;
+use super::license_filter::{self, LicenseFilter};
 use super::licenses::{day, first_day};
 use super::{BadFilter, Scope, denials};
 use license::{HISTORY_DAYS, LicenseId, MAX_SEAT_SUMS, MAX_USAGE_DAYS, Millis, SeatUse, State, VirtualAccountId};
@@ -51,7 +52,8 @@ impl SumBy {
     }
 }
 
-pub(crate) fn check(_: &Scope<'_>, asked: &Asked) -> Result<(), BadFilter> {
+pub(crate) fn check(scope: &Scope<'_>, asked: &Asked) -> Result<(), BadFilter> {
+    license_filter::check(scope, asked)?;
     let by = asked.filter("by");
     if by.is_empty() || CHOICES.iter().any(|(name, ..)| *name == by) {
         return Ok(());
@@ -68,7 +70,7 @@ pub(crate) fn table(scope: &Scope<'_>, asked: &Asked) -> Table {
         SumBy::Product => (by_product(scope, asked), "License, product or version"),
         by => (by_names(scope, asked, by), "License, user or label"),
     };
-    table
+    license_filter::offered(table, scope)
         .search(search)
         .empty("No licenses were used.")
         .choice("by", "By user and label", CHOICES.map(|(name, text, _)| (name, text)))
@@ -113,7 +115,9 @@ fn by_names(scope: &Scope<'_>, asked: &Asked, by: SumBy) -> Table {
     parts.sort_unstable_by_key(|part| by.key(part));
     let pool_of = |part: &SeatUse| Held::of(state, *accounts.get(&part.va)?, part.va, part.license);
     let starts = (0..parts.len()).filter(|&n| n == 0 || by.key(parts[n - 1]) != by.key(parts[n]));
-    Table::indexed(asked, &columns, starts.filter(|start| pool_of(parts[*start]).is_some()), |start| {
+    let filter = LicenseFilter::of(scope, asked);
+    let is_chosen = |start: &usize| pool_of(parts[*start]).is_some_and(|pool| filter.matches(pool.tag, pool.name));
+    Table::indexed(asked, &columns, starts.filter(is_chosen), |start| {
         let key @ (.., user, label) = by.key(parts[start]);
         let mut sum = SeatUse::default();
         parts[start..].iter().take_while(|part| by.key(part) == key).for_each(|part| sum.add(part));
@@ -214,6 +218,8 @@ fn hours_table<N>(
     let mut rows = Vec::from_iter(totals.into_iter().filter_map(|((va, license, name), held)| {
         Some((Held::of(state, *accounts.get(&va)?, va, license)?, name, held))
     }));
+    let filter = LicenseFilter::of(scope, asked);
+    rows.retain(|(pool, ..)| filter.matches(pool.tag, pool.name));
     rows.sort_by_cached_key(|(pool, ..)| proto::natural(pool.name));
     Table::indexed(asked, &columns, &rows, |(pool, name, held)| {
         let mut row = cells![pool.license_link(state), pool.va_link(scope)];

@@ -163,7 +163,8 @@ fn report(
     let table = (report.table)(&scope, &asked, lists);
     if let Some((filter, _)) = filters.iter().find(|(filter, value)| !value.is_empty() && !table.has_filter(filter)) {
         let filter = if *filter == "show" { "unmet" } else { *filter };
-        return Err(invalid(format!("the report `{name}` has no filter `{filter}`")).hint("leave it out"));
+        let hint = if filter == "license" { "look for the license with --search instead" } else { "leave it out" };
+        return Err(invalid(format!("the report `{name}` has no filter `{filter}`")).hint(hint));
     }
     let mut gaps = (report.gaps)(&scope, &asked);
     // A caller that has set a cursor or a limit expects further rows.
