@@ -155,8 +155,10 @@ pub async fn save(
     let tag = if new { form.text("tag") } else { query(&uri, "tag") };
     let _lock = app.edits.lock("license", &tag).await;
     let taken = new && find(&app, &viewer, &tag).await?.is_some();
+    let mut hold_days = 0;
     if !new {
         let current = named(&app, &viewer, &tag).await?;
+        hold_days = current.policy.hold_days;
         if let Err(error) = merge(&policy::fields(&current), &mut form) {
             return form_page(&app, &viewer, &uri, Entered::refused(form, error)).await;
         }
@@ -166,7 +168,7 @@ pub async fn save(
         if taken {
             return Err(Problem::invalid("the catalog already has this tag; use another one").at("tag"));
         }
-        let Description { name, export_controlled, covered_by, policy } = policy::read(&form)?;
+        let Description { name, export_controlled, covered_by, policy } = policy::read(&form, hold_days)?;
         let asked = SetCatalog { tag: tag.clone(), name, export_controlled, covered_by, policy, dry_run };
         app.shared.request(viewer.caller(), Request::SetCatalog(asked)).await
     };

@@ -4,7 +4,7 @@ use super::first_steps::{Step, Steps};
 use super::policy;
 use license::MAX_BORROW_DAYS;
 use orders::{Counting, HOLD_DAYS};
-use web::fields::{Field, Fields, field};
+use web::fields::{Field, Fields, field, hidden};
 use web::list::href;
 
 pub const PATH: &str = "/catalog/edit";
@@ -15,16 +15,18 @@ const USUAL_LEASE_SECONDS: u64 = 300;
 pub enum Kind {
     Floating,
     Counted,
+    Named,
     Metered,
 }
 
 impl Kind {
-    const ALL: [Self; 3] = [Self::Floating, Self::Counted, Self::Metered];
+    const ALL: [Self; 4] = [Self::Floating, Self::Counted, Self::Named, Self::Metered];
 
     const fn name(self) -> &'static str {
         match self {
             Self::Floating => "floating",
             Self::Counted => "counted",
+            Self::Named => "named",
             Self::Metered => "metered",
         }
     }
@@ -42,8 +44,13 @@ impl Kind {
             ),
             Self::Counted => (
                 "Counted license",
-                "One license for each installation, device or user. A product keeps it, even while it is offline.",
+                "One license for each installation or device. A product keeps it, even while it is offline.",
                 "New counted license",
+            ),
+            Self::Named => (
+                "Named user",
+                "One license for each person, on any machine. It stays with that person until an administrator frees it.",
+                "New named-user license",
             ),
             Self::Metered => {
                 ("Metered license", "Products report what they consume, such as GB per month.", "New metered license")
@@ -69,12 +76,15 @@ impl Kind {
                     .number(0, MAX_BORROW_DAYS, "days")
                     .hint("How long a user can borrow a seat, for example on a laptop. Leave empty to forbid that."),
             ],
-            Self::Counted => vec![
-                policy::counted_by(&[Counting::Instance, Counting::Device, Counting::User]).value(Counting::Instance),
-                policy::holding_time().hint(format!(
-                    "Only if counted by user: how long a license stays with its user before it can be freed. The \
-                     default is {HOLD_DAYS}."
-                )),
+            Self::Counted => {
+                vec![policy::counted_by(&[Counting::Instance, Counting::Device]).value(Counting::Instance), overage()]
+            }
+            Self::Named => vec![
+                hidden("counted-by", Counting::User),
+                policy::holding_time()
+                    .value(HOLD_DAYS)
+                    .required()
+                    .hint("How long a license stays with its user before it can be freed."),
                 overage(),
             ],
             Self::Metered => {

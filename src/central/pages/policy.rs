@@ -113,8 +113,8 @@ pub fn fields(license: &LicenseTerms) -> Vec<Field> {
     ]
 }
 
-/// What the [`fields`] show. An empty one removes its rule.
-pub fn read(form: &Form) -> Result<Description, Problem> {
+/// What the [`fields`] show. An empty one removes its rule. `shown_hold_days` is the prefilled holding time.
+pub fn read(form: &Form, shown_hold_days: u64) -> Result<Description, Problem> {
     let lines = |name| -> Vec<String> {
         form.text(name).lines().map(|line| line.trim().to_owned()).filter(|line| !line.is_empty()).collect()
     };
@@ -129,6 +129,10 @@ pub fn read(form: &Form) -> Result<Description, Problem> {
     if form.text("release-date") == "yes" {
         set_release_date_required(&mut attributes, true);
     }
+    let counted_by: Option<Counting> = value(form, "counted-by")?;
+    let hold_days = number(form, "hold")?;
+    // A holding time that the user has not entered ends with the counting by user.
+    let is_left_over = hold_days == Some(shown_hold_days) && counted_by.is_some_and(|by| by != Counting::User);
     let policy = PolicyChange {
         over_use: value(form, "over-use")?,
         grace_days: value(form, "grace")?.or(Some(Grace::Default)),
@@ -136,8 +140,8 @@ pub fn read(form: &Form) -> Result<Description, Problem> {
         versions: text(form, "versions").or(Some("any".into())),
         maintenance_until: text(form, "maintenance").or(Some("none".into())),
         borrow_days: number(form, "borrow")?,
-        counted_by: value(form, "counted-by")?,
-        hold_days: number(form, "hold")?,
+        counted_by,
+        hold_days: if is_left_over { Some(0) } else { hold_days },
         copies: value(form, "copies")?,
         first_report_days: report("first-report")?,
         report_days: report("next-report")?,
@@ -198,12 +202,14 @@ pub async fn save(
     // The catalog's lock: a rule that changes there during this save would become an exception here.
     let _lock = app.edits.lock("license", &tag).await;
     let found = customer::named(&app, &viewer, &smart_account).await?;
-    let current = fields(license_in(&found.accounts, &virtual_account, &tag).ok_or_else(not_found)?);
+    let license = license_in(&found.accounts, &virtual_account, &tag).ok_or_else(not_found)?;
+    let hold_days = license.policy.hold_days;
+    let current = fields(license);
     if let Err(error) = merge(&current, &mut form) {
         return page(&app, &viewer, &uri, Entered::refused(form, error)).await;
     }
     let saved = async {
-        let Description { name, export_controlled, covered_by, policy } = read(&form)?;
+        let Description { name, export_controlled, covered_by, policy } = read(&form, hold_days)?;
         let rules = SetLicense { name, export_controlled, covered_by, policy, ..SetLicense::default() };
         app.shared
             .request(caller, Request::SetLicense(SetLicense { smart_account, virtual_account, tag, ..rules }))

@@ -238,16 +238,17 @@ impl Policy {
     #[must_use]
     pub fn in_words(&self) -> Vec<String> {
         let Self { over_use, lease_seconds, copies, attributes, borrow_days, counted_by, meter, .. } = self;
+        let in_days = |days: u64| format!("{days} {}", if days == 1 { "day" } else { "days" });
         let rules = [
             (*over_use != OverUse::Allow).then(|| format!("over-use: {over_use}")),
             (*lease_seconds > 0).then(|| format!("lease: {lease_seconds} s")),
             (*copies != Copies::Warn).then(|| format!("copies: {copies}")),
-            borrow_days.map(|days| format!("borrow: {days} days")),
+            borrow_days.map(|days| format!("borrow: {}", in_days(days))),
             (*counted_by != CountedBy::Instance || self.is_counted_by_run())
                 .then(|| format!("counted by: {}", self.counting())),
-            self.holding_time().map(|_| format!("holding time: {} days", self.hold_days)),
+            self.holding_time().map(|_| format!("holding time: {}", in_days(self.hold_days))),
             meter.as_ref().map(|meter| format!("meter: {meter}")),
-            self.grace_days.map(|days| format!("grace: {days} days")),
+            self.grace_days.map(|days| format!("grace: {}", in_days(days))),
             self.versions.as_ref().map(|range| format!("versions: {range}")),
             self.maintenance_until.as_ref().map(|day| format!("maintenance until: {day}")),
         ];
