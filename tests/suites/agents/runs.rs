@@ -38,7 +38,7 @@ fn parallel_commands_count_separately_and_leave_no_registration() {
     let mut seats: Vec<_> = jobs.seats().iter().map(shown).collect();
     seats.sort();
     assert_eq!(seats, ["hull sh 40", "wing cat 40"]);
-    let mut versions: Vec<_> = jobs.seats().iter().map(|seat| text(seat, "softwareVersion").to_owned()).collect();
+    let mut versions: Vec<_> = jobs.seats().iter().map(|seat| text(seat, "softwareVersion")).collect();
     versions.sort();
     assert_eq!(versions, ["1.0", "2026"]);
     assert_eq!(jobs.code(&format!("{run} -- true")), Some(75));
