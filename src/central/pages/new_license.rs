@@ -49,7 +49,7 @@ impl Kind {
             ),
             Self::Named => (
                 "Named user",
-                "One license for each person, on any machine. It stays with that person until an administrator frees it.",
+                "One license for each person, on any machine. It stays assigned until an administrator frees it.",
                 "New named-user license",
             ),
             Self::Metered => {
