@@ -124,3 +124,23 @@ fn a_wrong_clock_is_one_cause() {
     let found = groups(&pool.state, &[AlertKind::ClockSkew]);
     assert_matches!(&found[..], [(3, message)] if message.contains("jumped 200 days ahead"), "{found:?}");
 }
+
+#[test]
+fn a_trial_beside_enough_seats_ends_with_a_minor_alert_that_explains_only_a_shortage() {
+    let mut pool = JobPool::new(1);
+    let mut sold = JobPool::seats("A", 2);
+    sold.policy.grace_days = Some(0);
+    sold.terms.push(Term { start: Millis(START), end: Some(END), series: 1, ..perpetual(1) });
+    pool.sell(vec![sold]);
+    pool.pass(102 * Millis::DAY);
+    let expired = pool.state.alerts().find(|alert| alert.key.kind == AlertKind::LicensesExpired).unwrap();
+    assert_eq!(expired.severity, Severity::Minor);
+
+    for (remedy, members) in [(DenialRemedy::VendorPolicy, 1), (DenialRemedy::Licenses, 2)] {
+        let virtual_account = pool.state.virtual_account(pool.va).unwrap().into();
+        let license = Text::new("A");
+        let denied = AlertValues::LicensesDenied { virtual_account, license, products: 1, quantity: 1, remedy };
+        raise(&mut pool, "Site/Default/A", denied);
+        assert_eq!(groups(&pool.state, &[AlertKind::LicensesExpired])[0].0, members, "{remedy:?}");
+    }
+}

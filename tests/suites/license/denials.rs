@@ -133,3 +133,79 @@ fn each_real_change_of_a_rule_or_group_is_an_event_in_words() {
         ]
     );
 }
+
+fn sell_maintenance(pool: &mut JobPool, last_day: &str) {
+    let mut sold = JobPool::seats(TAG, 1);
+    sold.policy.maintenance_until = Some(last_day.into());
+    pool.sell(vec![sold]);
+}
+
+/// Ann's job requests a seat for the version of this year. Returns whether it has the seat.
+fn request_version(pool: &mut JobPool, instance: InstanceId, year: u64) -> bool {
+    let sender = Sender {
+        user: "ann".into(),
+        waits: true,
+        seats: Some(Vec::new()),
+        software_version: year.to_string(),
+        release_date: format!("{year}-03-01"),
+        ..Sender::default()
+    };
+    let number = pool.state.instance(instance).unwrap().number() + 1;
+    let action = fixtures::rig::authorize(&[(TAG, 1)]);
+    let command = Command::Numbered { instance, number, digest: [0; 32], action, sender };
+    let Outcome::Authorized(response) = pool.run(command) else { panic!() };
+    response.refused.is_empty()
+}
+
+/// One seat, and a job of version 2026 that was denied half a minute ago.
+fn after_a_maintenance_denial() -> JobPool {
+    let mut pool = JobPool::new(1);
+    sell_maintenance(&mut pool, "2025-12-31");
+    let job = pool.start("desk", "");
+    assert!(!request_version(&mut pool, job, 2026));
+    pool.end(job);
+    pool.pass(Millis::MINUTE / 2);
+    pool
+}
+
+#[test]
+fn a_grant_to_an_older_version_does_not_settle_a_maintenance_denial() {
+    for is_queued in [false, true] {
+        let mut pool = after_a_maintenance_denial();
+        let job = pool.start("desk", "");
+        if is_queued {
+            let holder = hold(&mut pool, "bob", 1);
+            assert!(!request_version(&mut pool, job, 2025));
+            pool.end(holder);
+        }
+        assert!(request_version(&mut pool, job, 2025));
+        pool.end(job);
+        pool.pass(Millis::HOUR);
+        let record = pool.state.denials().next().unwrap();
+        assert_eq!((record.outcome, record.waited, unmet(&pool)), (DenialOutcome::Denied, 0, 1));
+        assert!(pool.state.finished_holds(pool.va, pool.license).all(|hold| hold.waited < 1_000));
+    }
+}
+
+#[test]
+fn a_maintenance_denial_is_retried_and_then_granted_after_a_renewal() {
+    let mut pool = after_a_maintenance_denial();
+    let retry = pool.start("desk", "");
+    assert!(!request_version(&mut pool, retry, 2026));
+    pool.end(retry);
+    sell_maintenance(&mut pool, "2026-12-31");
+    let job = pool.start("desk", "");
+    assert!(request_version(&mut pool, job, 2026));
+    let [record] = Vec::from_iter(pool.state.denials())[..] else { panic!() };
+    assert_eq!((record.denials, record.outcome, unmet(&pool)), (2, DenialOutcome::Granted, 0));
+}
+
+#[test]
+fn a_tag_that_has_arrived_since_its_denial_is_not_called_mistyped() {
+    let mut pool = JobPool::new(1);
+    let job = pool.start("desk", "");
+    pool.request(job, "ann", ("TOKENS", 1), false).unwrap();
+    pool.sell(vec![JobPool::seats("TOKENS", 1)]);
+    let text = pool.state.record_text(pool.state.denials().next().unwrap(), |_| true);
+    assert_eq!(text, "License \"TOKENS\" was not known to this server yet. A synchronization has added it since.");
+}

@@ -270,10 +270,11 @@ fn a_replaced_or_suspended_term_is_neither_renewed_nor_bought() {
         let (to_buy, to_renew, sentence) = advice(&mut pool);
         let start = match is_suspended {
             true => "Ask the vendor: the vendor has suspended 4;",
-            false => "Buy nothing: another license has replaced 4, but products still request this one;",
+            false => "Buy nothing: the subscription has lost 4 and gained another license, but products still request",
         };
         assert!((to_buy, to_renew) == (0, 0) && sentence.starts_with(start), "{sentence}");
         assert!(!sentence.contains("expire"), "{sentence}");
+        assert!(is_floating || sentence.contains("need 4, with 0 purchased and 4 withdrawn"), "{sentence}");
     }
 }
 

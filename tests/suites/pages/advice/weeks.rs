@@ -121,6 +121,21 @@ async fn a_release_does_not_take_a_license_off_the_order_list() {
     overview.says(&format!("products need 0, and needed up to 33 on {busiest_day}"));
 }
 
+#[tokio::test]
+async fn a_release_does_not_change_the_forecast_of_a_growing_use() {
+    let mut site = Site::new(Policy::default(), 40, 77, 1);
+    for day in 0..56 {
+        site.go_to(day, 9);
+        site.request(0, 6 + day / 2);
+    }
+    let morning = Scene::of(&site.pool).await.first_row("forecast?").await;
+    assert!(morning[6].parse::<u64>().unwrap() > 33, "the renewal and the growth: {morning:?}");
+    site.request(0, 0);
+    site.go_to(55, 23);
+    let evening = Scene::of(&site.pool).await.first_row("forecast?").await;
+    assert_eq!(evening[4..8], morning[4..8]);
+}
+
 #[test]
 fn a_quiet_day_does_not_lower_the_renewal_of_seats() {
     for busy_days in 1..=5 {
