@@ -183,26 +183,35 @@ impl State {
         numbers.filter_map(|(.., number)| self.denial(*number))
     }
 
-    /// The record that the present request of an instance for `tag` continues.
+    /// The record that the present request of an instance for `tag` continues. `denial` is `None` for a grant.
     pub(crate) fn predecessor(
         &self,
         instance: &Instance,
         tag: &str,
+        denial: Option<Denial>,
         address: &str,
         now: Millis,
     ) -> Option<Predecessor> {
+        // A request whose version is allowed is no retry of one whose version is not.
+        let is_other_version = |record: &DenialRecord| {
+            matches!(record.reason, DenialReason::License(reason) if reason.is_for_version())
+                && !denial.is_some_and(Denial::is_for_version)
+                && self.unmet_demands.row(&instance.demand_key(tag)).is_some_and(|demand| self.is_still_barred(demand))
+        };
         if let Some(own) = self.open_denials(instance.id).find(|record| record.tag == tag) {
             let is_recent = now < own.lasted_until(now).plus(DENIAL_MEMORY);
             let is_current = is_recent || self.demands_for(instance, tag).next().is_some();
-            let is_retried = is_current && self.user_key(&own.requester.user) == instance.user_key();
+            let is_same_user = self.user_key(&own.requester.user) == instance.user_key();
+            let is_retried = is_current && is_same_user && !is_other_version(own);
             return Some(Predecessor { record: own.clone(), is_retried });
         }
         let start = if instance.ephemeral && instance.last_request.is_none() { instance.registered } else { now };
+        let ended = |key| self.ended_denials(instance.va, key, start).filter(|record| !is_other_version(record));
         // Parallel retry loops take turns, so each one finds the oldest record. A script has just left the newest.
-        if let Some(retried) = self.ended_denials(instance.va, instance.retry_key(tag, address), start).next() {
+        if let Some(retried) = ended(instance.retry_key(tag, address)).next() {
             return Some(Predecessor { record: retried.clone(), is_retried: true });
         }
-        let step = self.ended_denials(instance.va, instance.step_key(tag, address), start).next_back()?;
+        let step = ended(instance.step_key(tag, address)).next_back()?;
         Some(Predecessor { record: step.clone(), is_retried: false })
     }
 
@@ -213,7 +222,7 @@ impl State {
         address: &str,
         now: Millis,
     ) -> bool {
-        let earlier = self.predecessor(instance, &denied.tag, address, now);
+        let earlier = self.predecessor(instance, &denied.tag, Some(denied.reason), address, now);
         earlier.is_some_and(|earlier| earlier.is_retried && earlier.record.reason.as_str() == denied.reason.as_str())
     }
 

@@ -154,6 +154,13 @@ impl UnmetDemand {
     }
 }
 
+impl Denial {
+    /// Whether the license is not for this version, but may be for another one.
+    pub(crate) const fn is_for_version(self) -> bool {
+        matches!(self, Self::VersionNotAllowed | Self::MaintenanceEnded)
+    }
+}
+
 impl RefusedLicense {
     pub(crate) fn with_rule(&self, rule: Option<&str>) -> String {
         let mut text = self.cause_text(rule.is_some());
@@ -217,6 +224,12 @@ impl State {
         let own = self.unmet_demands.row(&(instance.va, (instance.requester(), tag.to_owned())));
         let open = self.open_denials(instance.id).filter(move |record| record.tag == tag);
         own.into_iter().chain(open.filter_map(|record| self.unmet_demands.row(&record.demand_key())))
+    }
+
+    /// Whether the requester has given up after a denial of its version, and the license still bars that version.
+    /// A change of the license removes such a demand, so whoever gets the license meanwhile has another version.
+    pub(crate) fn is_still_barred(&self, demand: &UnmetDemand) -> bool {
+        self.is_upgraded() && !demand.is_standing && demand.reason.is_for_version()
     }
 
     /// Whether [`crate::Command::PassTime`] would remove expired demand, or go on with a change of groups.

@@ -1,7 +1,9 @@
 //! Writes the records of denials and waits.
 
 use crate::allocation::{RuleTarget, SeatRule, differences};
-use crate::basics::{DENIAL_MEMORY, LicenseId, MAX_COUNT, Millis, Reason, RefusedLicense, TokenId, VirtualAccountId};
+use crate::basics::{
+    DENIAL_MEMORY, Denial, LicenseId, MAX_COUNT, Millis, Reason, RefusedLicense, TokenId, VirtualAccountId,
+};
 use crate::demand::denials::{Predecessor, printable};
 use crate::demand::limits::MAX_DENIALS;
 use crate::demand::records::Sequel;
@@ -29,7 +31,8 @@ impl Apply<'_> {
     pub fn record_attempt(&mut self, instance: &Instance, denied: &RefusedLicense) -> Option<Attempt> {
         let mut record = self.new_record(instance, denied)?;
         let mut is_logged = false;
-        if let Some(Predecessor { record: earlier, is_retried }) = self.predecessor(instance, &record.tag) {
+        let predecessor = self.predecessor(instance, &record.tag, Some(denied.reason));
+        if let Some(Predecessor { record: earlier, is_retried }) = predecessor {
             record.series = earlier.series;
             record.is_ambiguous = self.is_ambiguous(instance, &earlier);
             let has_wait = earlier.reason.is_queued() || record.reason.is_queued();
@@ -103,8 +106,8 @@ impl Apply<'_> {
         }
     }
 
-    fn predecessor(&self, instance: &Instance, tag: &str) -> Option<Predecessor> {
-        self.state.predecessor(instance, tag, self.address(), self.now)
+    fn predecessor(&self, instance: &Instance, tag: &str, denial: Option<Denial>) -> Option<Predecessor> {
+        self.state.predecessor(instance, tag, denial, self.address(), self.now)
     }
 
     fn is_ambiguous(&self, job: &Instance, earlier: &DenialRecord) -> bool {
@@ -120,7 +123,7 @@ impl Apply<'_> {
                 && self.state.index.denials.by_pool.contains_key(&(instance.va, Some(id)))
                 && let Some(license) = self.state.license(id)
                 && refused.iter().all(|denied| denied.tag != license.tag)
-                && let Some(earlier) = self.predecessor(instance, &license.tag)
+                && let Some(earlier) = self.predecessor(instance, &license.tag, None)
             {
                 self.record_grant(instance, before, id, earlier);
             }

@@ -35,6 +35,10 @@ impl Apply<'_> {
         let works = !instance.usage.is_empty();
         for demand in self.affected_demands(instance, named, works) {
             let denied = refused.iter().find(|denied| printable(&denied.tag) == demand.tag());
+            let has_license = demand.license.is_some_and(|license| instance.count(license) > 0);
+            if (has_license || denied.is_some()) && self.state.is_still_barred(&demand) {
+                continue;
+            }
             let has_got_more = self.demanded_license(&demand).is_some_and(|license| {
                 let had = before.iter().find(|(id, _)| *id == license).map_or(0, |(_, count)| *count);
                 instance.count(license) > had
