@@ -256,7 +256,7 @@ impl State {
                     true => denied.reason_text(has_rule),
                     false => denied.cause_text(has_rule),
                 };
-                text + &self.suggestion(record.va, &denied)
+                self.late_arrival(record.va, &denied).unwrap_or_else(|| text + &self.suggestion(record.va, &denied))
             }
             DenialReason::Token(Reason::TokenRevoked) => format!("Token {token} was revoked."),
             DenialReason::Token(Reason::TokenExpired) => format!("Token {token} had expired."),

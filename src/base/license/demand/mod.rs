@@ -310,7 +310,17 @@ impl State {
     #[must_use]
     pub fn demand_text(&self, demand: &UnmetDemand) -> String {
         let denied = RefusedLicense { tag: demand.tag().to_owned(), count: demand.requested, reason: demand.reason };
-        denied.explanation(demand.rule.as_deref()) + &self.suggestion(demand.va, &denied)
+        self.late_arrival(demand.va, &denied)
+            .unwrap_or_else(|| denied.explanation(demand.rule.as_deref()) + &self.suggestion(demand.va, &denied))
+    }
+
+    /// The whole reason for a past denial of an unknown tag, if the server has that license by now.
+    fn late_arrival(&self, va: VirtualAccountId, denied: &RefusedLicense) -> Option<String> {
+        if denied.reason != Denial::Unknown {
+            return None;
+        }
+        let tag = &self.license_by_tag(self.virtual_account(va)?.account, &denied.tag)?.tag;
+        Some(format!("License \"{tag}\" was not known to this server yet. A synchronization has added it since."))
     }
 
     fn worded(&self, va: VirtualAccountId, denied: &RefusedLicense, rule: Option<&str>) -> String {
