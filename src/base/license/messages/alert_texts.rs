@@ -544,10 +544,12 @@ pub(super) fn coming_stop(end: Millis, stop: Millis) -> String {
 /// What follows a term that has expired.
 pub(super) fn stopping(stop: Millis, grace: Grace) -> String {
     match grace {
-        Grace::None => "Products have stopped, because it has no grace period.".to_owned(),
+        Grace::None => "It has no grace period, so products can no longer use what it covered.".to_owned(),
         Grace::Running => format!("Products stop on {}.", stop.day()),
         Grace::AlmostOver => format!("The grace period is almost over, and products stop on {}.", stop.day()),
-        Grace::Over => format!("The grace period is over, and products stopped on {}.", stop.day()),
+        Grace::Over => {
+            format!("The grace period ended on {}, so products can no longer use what it covered.", stop.day())
+        }
     }
 }
 

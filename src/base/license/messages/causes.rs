@@ -6,7 +6,7 @@
 //! problem, so its shortage stays an alert of its own.
 
 use super::alert_texts::{RENEW, RETRY, WITHOUT_CENTRAL, coming_stop, stopping, text};
-use super::{AlertText, AlertValues, Grace, listed, sentence};
+use super::{AlertText, AlertValues, DenialRemedy, Grace, listed, sentence};
 use crate::alerts::{Alert, AlertKey, AlertKind, is_about_clock};
 use crate::basics::{AccountId, Millis, VendorId};
 use crate::history::Severity;
@@ -131,6 +131,8 @@ fn explains(ended: &Alert, other: &Alert) -> bool {
         Some(AlertValues::InsufficientLicenses { in_use, available, .. }) => {
             in_use.saturating_sub(*available) <= quantity
         }
+        // A renewal would not help a product that the policy denies, as after the maintenance.
+        Some(AlertValues::LicensesDenied { remedy: DenialRemedy::VendorPolicy, .. }) => false,
         // During the grace period, the pool still offers what has expired.
         Some(AlertValues::LicensesDenied { .. } | AlertValues::LongWait { .. }) => {
             matches!(grace, Grace::None | Grace::Over)

@@ -75,13 +75,18 @@ impl Apply<'_> {
             Some(stop) => (stop, Grace::Running),
         };
         let kind = self.state.ended_alert(pool, end);
+        // No product stops, as when a trial ends beside enough paid licenses.
+        let is_rest_enough = pool.purchased > 0 && pool.in_use + pool.unmet_by_shortage <= pool.purchased;
+        let is_minor =
+            self.state.is_upgraded() && kind == AlertKind::LicensesExpired && grace == Grace::None && is_rest_enough;
+        let severity = if is_minor { Severity::Minor } else { Severity::Major };
         let open = self.state.pool_alert_key(kind, pool).filter(|key| self.state.alert(key).is_some());
         for either in ENDED {
             if either != kind {
                 self.drop_pool_alert(either, pool);
                 continue;
             }
-            self.alert_pool(pool, Severity::Major, end, |virtual_account, license| match kind {
+            self.alert_pool(pool, severity, end, |virtual_account, license| match kind {
                 AlertKind::LicensesSuspended => {
                     AlertValues::LicensesSuspended { virtual_account, license, quantity, end, stop, grace }
                 }
