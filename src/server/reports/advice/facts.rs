@@ -112,7 +112,8 @@ impl Advice<'_> {
         let still = if is_still_requested { ", but products still request this one" } else { "" };
         let facts = [
             (suspended > 0).then(|| format!("the vendor has suspended {}", number(suspended))),
-            (replaced > 0).then(|| format!("another license has replaced {}{still}", number(replaced))),
+            (replaced > 0)
+                .then(|| format!("the subscription has lost {} and gained another license{still}", number(replaced))),
         ];
         facts.into_iter().flatten()
     }

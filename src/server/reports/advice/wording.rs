@@ -214,7 +214,13 @@ impl Advice<'_> {
             return (!is_explained).then(|| usage.to_owned());
         }
         let lapsed = self.sum(|one| one.holding.pool.held()) - purchased;
+        let withheld = self.sum(|one| one.withheld);
         Some(match purchased {
+            _ if self.expiry.is_none() && withheld > 0 => {
+                format!(
+                    "{evidence}, with {purchased} purchased and {withheld} withdrawn, which the advice does not reorder"
+                )
+            }
             _ if self.expiry.is_none() => format!("{evidence}, with {purchased} purchased"),
             0 => format!("{evidence}, with {lapsed} expired"),
             _ => format!("{evidence}, with {purchased} purchased and {lapsed} expired"),
@@ -247,7 +253,7 @@ impl Advice<'_> {
             has_substitutes.then(|| "substitutes cover some".to_owned()),
             (self.reserved > 0).then(|| match self.is_floating() {
                 true => format!("that includes idle reservations, now {}", self.reserved),
-                false => format!("idle reservations, now {}, come on top", self.reserved),
+                false => format!("idle reservations, now {}, are not counted", self.reserved),
             }),
             (self.ordered > 0).then(|| format!("an order that starts later has {} of them", self.ordered)),
             is_expiring.then(|| format!("a term expires within {} days", Trend::DAYS)),
