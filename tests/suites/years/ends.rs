@@ -400,4 +400,12 @@ fn an_upgrade_is_no_expiry_but_a_dropped_license_is() {
     rig.tell(0, state("active", 5, 365));
     rig.tell(10, plan(json!([item("SEAT", 5)]), 365));
     assert_eq!(rig.alerts(AlertKind::LicensesExpired).len(), 1, "nothing has taken its place");
+
+    let rig = site();
+    rig.tell(0, plan(json!([item("OPEN", 2), item("SEAT", 3)]), 365));
+    rig.tell(0, plan(json!([item("OPEN", 1), item("SEAT", 3)]), 365));
+    let open = rig.license("OPEN");
+    let state = rig.state();
+    let pool = state.pool(rig.places[0], open).unwrap();
+    assert_eq!((pool.purchased, state.withdrawn(pool, state.now()).replaced), (1, 0), "both were sold together");
 }

@@ -118,7 +118,10 @@ impl Limits {
             for &(_, at) in chosen {
                 let just_before = Millis(at.0.saturating_sub(1));
                 let lost = lines.iter().map(|(_, line, _)| line).find(|line| line.is_in_force(just_before));
-                if lost.is_some_and(|lost| gains.iter().any(|gain| gain.replaces(&lost.tag, at))) {
+                let Some(lost) = lost else { continue };
+                // What was sold together with a line does not make up for its reduction on the same day.
+                let goes_on = lost.granted(at) > 0;
+                if gains.iter().any(|gain| gain.replaces(&lost.tag, at) && !(goes_on && gain.at <= lost.start)) {
                     limits.replaced.insert(at);
                 }
             }
