@@ -71,7 +71,10 @@ pub(crate) fn message(state: &State, r#type: &'static str, id: &str, at: Millis)
 /// The report that is due for a channel.
 fn next_report(state: &State, lists: &Lists, receiver: &Receiver) -> Option<Message> {
     let [now, last] = [state.now(), receiver.reported].map(|at| period(&receiver.report_every, at));
-    let report = Report::scheduled(&receiver.report).filter(|_| now != last)?;
+    if now == last {
+        return None;
+    }
+    let report = Report::scheduled(&receiver.report)?;
     let scope = Scope::of_server(state);
     let empty = message(state, "report", &format!("{}-{}-{now}", report.name, receiver.report_every), state.now());
     let (kind, subject, text) = (report.name.to_owned(), report.title.to_owned(), report.text(&scope));

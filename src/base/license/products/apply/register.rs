@@ -42,7 +42,7 @@ impl Apply<'_> {
         let newcomer = Newcomer { udi, host_name, product_type, software_version, certificate, devices, former_key };
         newcomer.check()?;
         let token = self.known_token(token_hash)?;
-        let (token_id, va) = (token.id, token.va);
+        let Token { id: token_id, va, .. } = *token;
         // A job is known by its key alone, so it never meets another one, or a device.
         let job = token.ephemeral.then(|| Udi::new(udi.pid.clone(), job_serial(&certificate.key_hash)));
         let newcomer = job.as_ref().map_or(newcomer, |udi| Newcomer { udi, devices: &[], ..newcomer });
