@@ -400,10 +400,11 @@ fn an_idle_seat_goes_to_a_waiter(site: &Site<'_>) {
     site.json("rules idle EDITOR 1s");
     let token = site.json("token create --ephemeral");
     let connection = token["connection"].as_str().unwrap();
-    let [active, idle] = [(); 2].map(|()| {
+    let [active, idle] = ["active", "idle"].map(|run| {
         let settings = Settings { root: Some(client::RootPin::Any), ..Settings::default() };
         let mut setup = Setup::new(settings, Some(Product::new("EDITOR", "1.0")));
         setup.connection = Some(connection.parse().unwrap());
+        setup.scope = Some(run.into());
         Checkout::new(None, setup, vec!["EDITOR=1".parse().unwrap()], Duration::from_secs(60)).unwrap()
     });
     idle.idle();

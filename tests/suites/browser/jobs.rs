@@ -82,7 +82,7 @@ fn each_daily_job_takes_few_clicks() {
         browser.says("Shortage of 99 licenses across 5 license types");
         browser.says("Lifecycle 0 48 48 Buy more");
     });
-    job("who uses most of a license", 1, &|| way(&["Enhanced User"], "Host calls-2 – – 44"));
+    job("who uses most of a license", 1, &|| way(&["Enhanced User"], "Version calls-2 – – 44"));
     job("token to registered product", 2, &|| {
         browser.press("Register a product");
         browser.sees_a_product_register(&lab);
