@@ -235,7 +235,7 @@ fn a_command_gets_its_signals_and_gives_its_exit_code_and_its_seat() {
         ("", r#"test -z "$LICRAFT_TOKEN" && exit 7"#, 7),
         ("", "kill -9 $$", 137),
         ("-- ./missing", "", 127),
-        ("--license BASE=1 --wait", "", 1),
+        ("--license UNKNOWN=1 --wait", "", 1),
         ("--license BASE=0", "", 2),
     ] {
         assert_eq!(farm.start("short", options, script).code(), Some(code), "{}", farm.read("short.said"));
