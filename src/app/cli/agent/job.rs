@@ -25,6 +25,8 @@ use std::time::{Duration, Instant};
 const RETURN_PATIENCE: Duration = Duration::from_secs(10);
 /// The same if an outage has kept the job from starting, or has outlasted its seats. It must not prolong `--wait`.
 const OUTAGE_PATIENCE: Duration = Duration::from_millis(500);
+const JOB: &str =
+    "for a job, set LICRAFT_CONNECTION or LICRAFT_TOKEN from `licraft token create --ephemeral`, and leave out --dir";
 
 #[derive(clap::Args, Debug)]
 #[group(skip)]
@@ -126,7 +128,6 @@ pub(super) fn run(mut args: Args) -> Result<ExitCode, CliError> {
 
 impl Args {
     fn agent(&self) -> Result<Agent, CliError> {
-        const JOB: &str = "for a job, set LICRAFT_CONNECTION or LICRAFT_TOKEN from `licraft token create --ephemeral`, and leave out --dir";
         if let Some(heir) = self.heir()? {
             return Ok(heir);
         }
@@ -136,19 +137,20 @@ impl Args {
                 None => open(&self.connection, None),
             };
             let agent = agent.map_err(|error| if error.code == "untrusted" { error } else { error.hint(JOB) })?;
-            // It could not renew the seats.
-            let status = agent.status();
-            let cause = status.storage_failure.clone().unwrap_or_else(|| {
-                AgentError::Locked { path: super::directory::resolve(&self.connection.dir) }.to_string()
-            });
-            let shared = || {
-                CliError::failed("the directory is read-only, or another agent cannot share it")
-                    .because(cause)
-                    .hint(JOB)
-            };
-            return if status.reads_only && !self.granted_without_lease(&status) { Err(shared()) } else { Ok(agent) };
+            return self.check_directory(&agent).map(|()| agent);
         }
         Ok(self.open_job()?.into())
+    }
+
+    /// Fails if the agent only reads its directory, because it could not renew the seats.
+    fn check_directory(&self, agent: &Agent) -> Result<(), CliError> {
+        let status = agent.status();
+        if !status.reads_only || self.granted_without_lease(&status) {
+            return Ok(());
+        }
+        let locked = || AgentError::Locked { path: super::directory::resolve(&self.connection.dir) }.to_string();
+        let error = CliError::failed("the directory is read-only, or another agent cannot share it");
+        Err(error.because(status.storage_failure.unwrap_or_else(locked)).hint(JOB))
     }
 
     fn open_job(&self) -> Result<Client, CliError> {

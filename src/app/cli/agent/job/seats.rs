@@ -145,7 +145,7 @@ impl Args {
         loop {
             let result = self.request(agent.clone().with_patience(self.patience().min(left())), Some(left())).await;
             let has_response = result.is_ok();
-            let outcome = result.map_err(NoSeats::from).and_then(|()| self.outcome(&agent.status()));
+            let outcome = result.and_then(|()| self.outcome(&agent.status()));
             let is_expired = matches!(outcome, Err(NoSeats::Expired(_)));
             let why = match outcome {
                 Err(NoSeats::Taken(why) | NoSeats::NotYet(why) | NoSeats::Expired(why) | NoSeats::Outage(why))
@@ -167,13 +167,14 @@ impl Args {
         }
     }
 
-    async fn request(&self, mut agent: Agent, limit: Option<Duration>) -> Result<(), AgentError> {
+    async fn request(&self, mut agent: Agent, limit: Option<Duration>) -> Result<(), NoSeats> {
         let begun = Instant::now();
         loop {
             let result = self.request_here(&mut agent, limit.map(|limit| limit.saturating_sub(begun.elapsed()))).await;
             if !agent.relocate(result).await? {
                 return Ok(());
             }
+            self.check_directory(&agent).map_err(NoSeats::Obstacle)?;
         }
     }
 
