@@ -312,7 +312,7 @@ fn a_name_fills_the_reservation_and_the_cap_of_its_group() {
 fn a_reservation_has_a_warning_while_names_have_its_licenses() {
     let mut server = Server::with(named());
     let warnings = |server: &Server| {
-        server.state.allocation_rules(server.vas[0]).filter_map(|rule| server.state.rule_warning(rule)).count()
+        server.state.allocation_rules(server.vas[0]).filter_map(|rule| server.state.name_warning(rule)).count()
     };
     use_once(&mut server, "ann", 9);
     use_once(&mut server, "bob", 1);

@@ -139,12 +139,6 @@ impl State {
         if let Some((reserved, purchased)) = self.overbooking(rule.va, rule.license) {
             return Some(format!("The reservations add up to {reserved}, but the purchased quantity is {purchased}."));
         }
-        let unfilled = rule.count.saturating_sub(self.held_under(rule));
-        if self.license(rule.license).is_some_and(|license| self.is_blocked_by_names(rule.va, license, unfilled)) {
-            return Some(
-                "It cannot be filled until you free a name, because named users have the licenses.".to_owned(),
-            );
-        }
         let rules = self.rules(rule.va, rule.license)?;
         let mut caps = self.wider_targets(rule).filter_map(|target| rules.cap(&target));
         if let Some(cap) = caps.find(|cap| cap.count < rule.count) {

@@ -6,7 +6,7 @@
 //! Names outlast a reduction, so the use of the pool cannot tell who is still paid for. Their order does: if 10 names
 //! have one license each and 6 licenses remain, the 6 oldest names keep working.
 
-use crate::allocation::{AllocationRule, adjust};
+use crate::allocation::{AllocationRule, RuleKind, adjust};
 use crate::basics::{InstanceId, LicenseId, Millis, PoolKey, Rare, Reason, Refusal, VirtualAccountId, refuse};
 use crate::products::{Holder, Instance, OverUsed};
 use crate::state::{Index, State};
@@ -229,6 +229,17 @@ impl State {
         let exceeded = caps
             .filter(|(target, rule)| self.index.holders.assigned((instance.va, license), target) + more > rule.count);
         exceeded.map(|(_, rule)| rule).min_by_key(|rule| rule.count)
+    }
+
+    /// As [`Self::rule_warning`], for a reservation whose licenses are assigned to names.
+    #[must_use]
+    pub fn name_warning(&self, rule: &AllocationRule) -> Option<String> {
+        if rule.kind != RuleKind::Reserve {
+            return None;
+        }
+        let unfilled = rule.count.saturating_sub(self.held_under(rule));
+        self.is_blocked_by_names(rule.va, self.license(rule.license)?, unfilled)
+            .then(|| "It cannot be filled until you free a name, because named users have the licenses.".to_owned())
     }
 
     /// Whether `needed` more are purchased, but would still be missing after all products had stopped.

@@ -214,7 +214,7 @@ pub(super) fn message(state: &State, rule: &AllocationRule) -> Option<SeatRule> 
         target: target.into(),
         rule: rule.to_string(),
         last_matched: proto::time(state.last_match(rule)),
-        warning: state.rule_warning(rule),
+        warning: state.rule_warning(rule).or_else(|| state.name_warning(rule)),
         exclusion: None,
     })
 }
