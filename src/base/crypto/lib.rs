@@ -3,6 +3,7 @@
 pub mod certificate;
 pub mod chain;
 pub mod jws;
+pub mod machine_code;
 pub mod random;
 
 /// The errors of keys and certificates. They never contain key material.
