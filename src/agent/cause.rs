@@ -85,6 +85,10 @@ pub(super) fn refusal_text(code: &str, title: &str, detail: &str) -> String {
     let Some((tag, cause)) = read_title(title) else {
         return format!("refused by the license server: {title}: {detail} ({code})");
     };
+    // The user of a license file has no administrator.
+    if code == crate::license_file::EXPIRED {
+        return detail.into();
+    }
     match cause {
         Some(DenialCause::Expired) => {
             format!("The license for {tag} has expired. Ask your license administrator to renew it.")

@@ -35,6 +35,8 @@ pub(super) struct Carried<'a> {
     release_date: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     machine: Option<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    former_machines: Vec<String>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     wait: bool,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
@@ -65,6 +67,7 @@ impl Core {
             label: &self.record.label,
             release_date: self.record.release_date.as_deref(),
             machine: self.record.machine(),
+            former_machines: self.record.former_machines(),
             wait: *waits,
             enforce: self.record.enforces,
         })

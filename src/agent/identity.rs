@@ -20,6 +20,8 @@ pub struct LocalIdentity {
     pub sn_is_default: bool,
     /// The ID of the machine and its name, on two lines. Only a hash of them is sent.
     pub machine: Option<String>,
+    /// The same with the names that the network has assigned, as older agents have sent it.
+    pub former_machines: Vec<String>,
     /// From a connection string in the environment that names another CA. It may be for another product, or for the same
     /// cluster after a rotation of its keys. They are tried last, and TLS tells which it is.
     pub spare_urls: Vec<String>,
@@ -108,13 +110,21 @@ impl Record {
 
     /// The `machine` of a request for licenses. It differs for each vendor, so it cannot link their products.
     pub(super) fn machine(&self) -> Option<String> {
+        self.machine_hash(self.local.machine.as_ref()?)
+    }
+
+    pub(super) fn former_machines(&self) -> Vec<String> {
+        self.local.former_machines.iter().filter_map(|machine| self.machine_hash(machine)).collect()
+    }
+
+    fn machine_hash(&self, machine: &str) -> Option<String> {
         let sn = &self.product.as_ref()?.sn;
         let looks_generated = hex::decode(sn).is_ok_and(|bytes| bytes.len() == DEFAULT_SN_BYTES);
         if self.job.is_none() && (self.has_own_sn || !looks_generated) {
             return None;
         }
         let vendor = self.trust.root_fingerprint()?.replace(':', "");
-        let text = format!("licraft machine\n{vendor}\n{}", self.local.machine.as_ref()?);
+        let text = format!("licraft machine\n{vendor}\n{machine}");
         Some(hex::encode(&crypto::sha256(text.to_ascii_lowercase().as_bytes())[..16]))
     }
 

@@ -21,8 +21,11 @@ mod grants;
 mod identity;
 mod idle;
 mod inheritance;
+#[doc(hidden)]
+pub mod license_file;
 mod mark;
 pub mod message;
+mod notices;
 mod outcomes;
 #[doc(hidden)]
 pub mod pools;
@@ -65,6 +68,9 @@ pub use mark::marked_token;
 pub use mark::{root_mark, token_mark};
 pub use message::{DeviceMember, LicenseCount, SHA256};
 #[doc(hidden)]
+pub use notices::borrowed_text;
+pub use pools::Availability;
+#[doc(hidden)]
 pub use releases::maintenance_text;
 #[doc(hidden)]
 pub use runs::{Peek, RunSetup};
@@ -74,6 +80,8 @@ pub use settings::{Product, Settings, Setup};
 pub use sharing::Leases;
 #[doc(hidden)]
 pub use silence::TimeLimit;
+#[doc(hidden)]
+pub use status::date;
 pub use status::{LicenseLine, Status};
 pub use time::Now;
 #[doc(hidden)]

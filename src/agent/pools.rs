@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 pub const POOL_QUERY_TYP: &str = "licraft-pool-query";
 
 /// The payload of a query.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct PoolQuery {
     pub protocol: u32,
@@ -29,6 +29,42 @@ pub struct PoolQuery {
     pub label: String,
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub host: String,
+    /// All licenses with [`PoolStatus::available`], and without holders. The other fields are only for such a query.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub summary: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub software_version: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub release_date: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub machine: Option<String>,
+}
+
+/// What a query asks for.
+#[derive(Clone, Copy, Debug)]
+pub enum Detail<'a> {
+    /// The seats with their holders, of all licenses or of this one.
+    Seats(Option<&'a str>),
+    Summary,
+}
+
+/// A license that the customer owns.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct Availability {
+    pub tag: String,
+    pub name: String,
+    pub owned: u64,
+    /// How many a new checkout would get now, without waiting and without overage.
+    pub free: u64,
+}
+
+impl From<PoolStatus> for Availability {
+    fn from(pool: PoolStatus) -> Self {
+        let allowed = pool.own_limit.map_or(u64::MAX, |own| own.limit.saturating_sub(own.in_use));
+        let free = pool.available.unwrap_or(pool.free.min(allowed));
+        Self { tag: pool.tag, name: pool.name, owned: pool.purchased, free }
+    }
 }
 
 /// The response to a query.
@@ -61,6 +97,9 @@ pub struct PoolStatus {
     pub queue: Vec<PoolEntry>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub own_limit: Option<OwnLimit>,
+    /// In a summary: what a new checkout of the sender would get.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub available: Option<u64>,
 }
 
 /// The rule that limits the sender of the query most.
@@ -89,9 +128,16 @@ pub struct PoolEntry {
 }
 
 impl Core {
+    /// The token for a query, unless the product is registered.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn query_token(&self) -> Option<String> {
+        if self.record.registration.is_some() { None } else { self.default_token.clone() }
+    }
+
     /// The query, which any URL can take. Without a `token`, the product must be registered.
     #[doc(hidden)]
-    pub fn pool_query(&self, token: Option<&str>, tag: Option<&str>, now: Now) -> Result<Request, AgentError> {
+    pub fn pool_query(&self, token: Option<&str>, detail: Detail<'_>, now: Now) -> Result<Request, AgentError> {
         if self.record.urls.is_empty() {
             return Err(AgentError::Incomplete { what: crate::error::SERVER_URL });
         }
@@ -101,15 +147,23 @@ impl Core {
             header = header.with_kid(&self.record.registration()?.instance);
         }
         let time = self.record.time.estimate(now);
-        let query = PoolQuery {
+        let mut query = PoolQuery {
             protocol: PROTOCOL,
             time,
             token: token.map(input::typed::token),
-            tag: tag.map(str::to_owned),
             user: self.record.user.clone(),
             label: self.record.label.clone(),
             host: self.record.host_name().unwrap_or_default(),
+            ..PoolQuery::default()
         };
+        match detail {
+            Detail::Seats(tag) => query.tag = tag.map(str::to_owned),
+            Detail::Summary => {
+                query.summary = true;
+                (query.software_version, query.release_date) = self.record.own_release.clone();
+                query.machine = self.record.machine();
+            }
+        }
         let invalid = |error| AgentError::invalid("the query", error);
         let signed = Jws::sign(key, header, &serde_json::to_vec(&query).map_err(invalid)?)?;
         let body = serde_json::to_vec(&signed).map_err(invalid)?;

@@ -8,8 +8,10 @@ use crypto::certificate::{ACCOUNT_URI, CENTRAL_URI, certificate_key, uris};
 use crypto::chain::{Use, issuer};
 use crypto::jws::Jws;
 use serde::Deserialize;
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 use std::collections::BTreeMap;
+use std::error::Error;
 
 /// The grace of a policy that names none.
 const GRACE_DAYS: u64 = 90;
@@ -47,12 +49,14 @@ struct Versions {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
-struct Term {
+pub(super) struct Term {
     quantity: u64,
     start: u64,
     end: Option<u64>,
     /// Shortens the grace period of this term. It equals `end` if the end is final.
     grace_until: Option<u64>,
+    #[serde(default)]
+    trial: bool,
 }
 
 impl Term {
@@ -85,23 +89,37 @@ impl Proofs {
         Ok(genuine)
     }
 
-    fn read(&self, tag: &str, text: &str, root: &[u8], account: &str) -> Result<Proof, Box<dyn std::error::Error>> {
-        let demand = |holds: bool, otherwise: &'static str| holds.then_some(()).ok_or(otherwise);
-        let jws = Jws::from_compact(text)?;
-        demand(jws.header()?.typ.as_deref() == Some(PROOF_TYP), "it has another typ")?;
+    fn read(&self, tag: &str, text: &str, root: &[u8], account: &str) -> Result<Proof, Box<dyn Error>> {
         // The CA of an account can write any name into a certificate. Only the length of the path tells them apart.
         let [signer, ca] = &self.chain[..] else { return Err("its chain must have two certificates".into()) };
-        let (signer, ca) = (decode(signer)?, decode(ca)?);
-        let proof: Proof = serde_json::from_slice(&jws.verify(&certificate_key(&signer)?)?)?;
-        let ca = issuer(&signer, &[ca], &[root.into()], proof.issued, Use::DocumentSigner)
-            .map_err(|error| format!("its chain fails: {error}"))?
-            .ok_or("its chain has no issuing CA")?;
-        demand(!uris(&ca)?.iter().any(|name| name.starts_with(ACCOUNT_URI)), "its chain goes through an account")?;
-        demand(uris(&signer)?.iter().any(|name| name == CENTRAL_URI), "its signer is not central")?;
+        let chain = [&decode(signer)?[..], &decode(ca)?[..], root];
+        let proof: Proof =
+            signed_by_central(&Jws::from_compact(text)?, PROOF_TYP, chain, |proof: &Proof| proof.issued)?;
         demand(proof.account == account, "it is for another account")?;
         demand(proof.tag == tag, "it is for another tag")?;
         Ok(proof)
     }
+}
+
+fn demand(holds: bool, otherwise: &'static str) -> Result<(), &'static str> {
+    holds.then_some(()).ok_or(otherwise)
+}
+
+/// The payload of `jws`, if it has this `typ`, and the chain was that of a central when it was `issued`.
+pub(super) fn signed_by_central<T: DeserializeOwned>(
+    jws: &Jws,
+    typ: &str,
+    [signer, ca, root]: [&[u8]; 3],
+    issued: fn(&T) -> u64,
+) -> Result<T, Box<dyn Error>> {
+    demand(jws.header()?.typ.as_deref() == Some(typ), "it has another typ")?;
+    let payload = serde_json::from_slice(&jws.verify(&certificate_key(signer)?)?)?;
+    let ca = issuer(signer, &[ca.into()], &[root.into()], issued(&payload), Use::DocumentSigner)
+        .map_err(|error| format!("its chain fails: {error}"))?
+        .ok_or("its chain has no issuing CA")?;
+    demand(!uris(&ca)?.iter().any(|name| name.starts_with(ACCOUNT_URI)), "its chain goes through an account")?;
+    demand(uris(signer)?.iter().any(|name| name == CENTRAL_URI), "its signer is not central")?;
+    Ok(payload)
 }
 
 impl Policy {
@@ -142,6 +160,12 @@ impl Versions {
 }
 
 impl Proof {
+    /// What a license file proves. Nobody could count overage there, and no synchronization renews it.
+    pub(super) fn of_file(tag: String, issued: u64, policy: Policy, terms: Vec<Term>) -> Self {
+        let policy = Policy { over_use: "refuse".into(), ..policy };
+        Self { account: String::new(), tag, issued, expires: u64::MAX, policy, terms }
+    }
+
     /// The terms that give something.
     fn terms(&self) -> impl Iterator<Item = &Term> {
         self.terms.iter().filter(|term| term.quantity > 0 && term.end.is_none_or(|end| term.start < end))
@@ -186,6 +210,29 @@ impl Proof {
             0 => ends.filter(|end| *end <= at).max(),
             _ => ends.filter(|end| *end > at && self.quantity(*end) == 0).min(),
         }
+    }
+
+    pub(super) fn has_end(&self) -> bool {
+        self.terms().any(|term| term.end.is_some())
+    }
+
+    /// The ends of grace periods after which nothing is left.
+    pub(super) fn last_stops(&self) -> impl Iterator<Item = u64> {
+        let stops = self.terms().filter(|term| term.end.is_some()).map(|term| self.stop(term));
+        stops.filter(|stop| self.most(*stop, true) == 0)
+    }
+
+    /// The start of the next term.
+    pub(super) fn next_start(&self, at: u64) -> Option<u64> {
+        self.terms().map(|term| term.start).filter(|start| *start > at).min()
+    }
+
+    /// The end of the time that is paid for around `at`, or of the last one before, if only trials give that time.
+    pub(super) fn trial_end(&self, at: u64) -> Option<u64> {
+        let end = self.paid_until(at)?;
+        let from = at.min(end.saturating_sub(1));
+        let mut giving = self.terms().filter(|term| term.start < end && !term.has_ended_by(from));
+        giving.all(|term| term.trial).then_some(end)
     }
 
     /// The end of the grace, if all terms have ended.

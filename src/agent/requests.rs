@@ -26,6 +26,8 @@ struct Extended<'a> {
     host: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     machine: Option<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    former_machines: Vec<String>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     end_borrowing: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -164,6 +166,7 @@ impl Core {
         let is_authorize = payload.kind == RequestType::Authorize;
         let host = if is_authorize { self.record.current_host() } else { None };
         let machine = if is_authorize { self.record.machine() } else { None };
+        let former_machines = if is_authorize { self.record.former_machines() } else { Vec::new() };
         let open = self.record.pending.as_ref().map(|pending| &pending.wanted);
         let end_borrowing = is_authorize && matches!(open, Some(Wanted::Authorize { ends_borrowing: true, .. }));
         let authorize = if payload.kind == RequestType::Register { self.carried() } else { None };
@@ -172,8 +175,17 @@ impl Core {
         } else {
             Vec::new()
         };
-        let extended =
-            Extended { payload, separately, enforce, host, machine, end_borrowing, authorize, known_addresses };
+        let extended = Extended {
+            payload,
+            separately,
+            enforce,
+            host,
+            machine,
+            former_machines,
+            end_borrowing,
+            authorize,
+            known_addresses,
+        };
         let bytes = serde_json::to_vec(&extended).expect("a struct of strings and numbers always serialises");
         let body = serde_json::to_vec(&Jws::sign(key, header, &bytes)?).expect("a struct of strings always serialises");
         Ok((body, sha256(&bytes)))

@@ -119,7 +119,8 @@ impl Core {
     #[must_use]
     pub fn outage_notice(&self, now: Now) -> Option<String> {
         self.reported_silence(now)?;
-        Some(format!("No license server can be reached ({}). Check the network or VPN.", self.failures()))
+        let cause = self.end_of_borrowing(now).map(|cause| cause + ". ").unwrap_or_default();
+        Some(format!("{cause}No license server can be reached ({}). Check the network or VPN.", self.failures()))
     }
 
     /// The error for a silence of this length.
@@ -127,7 +128,8 @@ impl Core {
     #[must_use]
     pub fn unreachable(&self, ms: u64) -> AgentError {
         let attempts = self.silence.as_ref().map_or(0, |silence| silence.attempts);
-        AgentError::Unreachable { seconds: ms.saturating_add(500) / 1_000, attempts, last: self.failures() }
+        let cause = self.end_of_borrowing(self.now).map(|cause| cause + "; ").unwrap_or_default();
+        AgentError::Unreachable { seconds: ms.saturating_add(500) / 1_000, attempts, last: cause + &self.failures() }
     }
 
     #[doc(hidden)]

@@ -218,17 +218,6 @@ impl crate::Core {
         }
         Some(line)
     }
-
-    /// What to tell the user while this license is in its grace period.
-    #[must_use]
-    pub fn grace_notice(&self, tag: &str, now: Now) -> Option<String> {
-        let grant = self.record.grants(now).find(|grant| grant.license.tag == tag)?;
-        let last_day = date(grant.grace_ends?.saturating_sub(1));
-        let (last_day, _) = last_day.split_once('T')?;
-        Some(format!(
-            "The term of {tag} has ended. It works until {last_day} (UTC). Ask your license administrator to renew it."
-        ))
-    }
 }
 
 fn registration_line(record: &Record, now: u64) -> String {
@@ -315,7 +304,9 @@ fn transport_line(record: &Record) -> String {
 }
 
 /// RFC 3339, seconds, UTC.
-fn date(ms: u64) -> String {
+#[doc(hidden)]
+#[must_use]
+pub fn date(ms: u64) -> String {
     /// The end of the year 9999. Programs cannot read a later date.
     const LAST_SECOND: u64 = 253_402_300_799;
     let at = time::OffsetDateTime::UNIX_EPOCH + std::time::Duration::from_secs((ms / 1_000).min(LAST_SECOND));
