@@ -42,7 +42,7 @@ pub fn notices(result: Result<(), AgentError>, status: &Status, licenses: &[Lice
         let line = status.licenses.iter().find(|line| line.tag == *tag);
         match (denial, line.and_then(|line| line.borrowed_until.as_ref())) {
             (Some(denial), _) => format!("{tag} is not borrowed: {}", denial.detail),
-            (None, Some(date)) => format!("{tag} is borrowed until {date}"),
+            (None, Some(date)) => agent::borrowed_text(tag, date),
             (None, None) => format!("{tag} is not borrowed"),
         }
     };

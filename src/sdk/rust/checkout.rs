@@ -1,28 +1,29 @@
 //! A guard that holds licenses: it registers, waits, renews and releases.
 
 mod borrow;
+mod files;
 mod idle;
+mod notices;
 
 use crate::background::Background;
 use crate::default_folder::default_folder;
 use crate::nesting::scope_of_thread;
-use crate::{Client, Connections, LONGEST_SLEEP, borrowing, has_all, has_state, system};
-use agent::{AgentError, Call, Core, LicenseCount, Retry, Setup, Status, TimeLimit};
+use crate::{Client, Connections, LONGEST_SLEEP, borrowing, has_all, has_state, milliseconds, support, system, tell};
+use agent::{AgentError, Availability, Call, Core, LicenseCount, Retry, Setup, Status, TimeLimit};
+use files::FromFiles;
+use notices::WaitNotices;
 use parking_lot::Mutex;
-use std::io::Write;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
+use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
 use std::time::{Duration, Instant};
 
 /// Others may wait for the seats, so a release outlasts a slow failover. In milliseconds.
 const RELEASE_TIMEOUT: u64 = 10_000;
 /// The pause before a lost seat is requested again, after a wait for it has failed.
 const REJOIN_AFTER: Duration = Duration::from_secs(30);
-/// How often a wait looks whether the user must be told of an outage.
-const LOOK_FOR_OUTAGE: Duration = Duration::from_millis(100);
-/// How many different reasons are printed for one outage. The first attempt may end after the first notice.
-const MAX_OUTAGE_NOTICES: usize = 3;
+/// How often a wait looks whether the user must be told something.
+const LOOK_FOR_NEWS: Duration = Duration::from_millis(100);
 /// Denials that can end without a change by an administrator or the vendor.
 pub const TEMPORARY_DENIALS: [&str; 4] = ["queued", "not-enough-licenses", "seats-recovering", "user-capped"];
 
@@ -40,12 +41,15 @@ pub struct Checkout {
     /// How long a lost seat is waited for, and since when.
     patience: Duration,
     lost_since: Mutex<Option<Instant>>,
-    /// What has been printed about the present outage.
-    outage_notices: Mutex<Vec<String>>,
+    wait_notices: Mutex<WaitNotices>,
+    /// The directory and the settings, as the product has given them.
+    given: (Option<PathBuf>, Setup),
 }
 
 struct Holder {
     client: Client,
+    files: FromFiles,
+    /// Those that no license file covers.
     licenses: Vec<LicenseCount>,
     /// It has a token for jobs, or no connection string and no directory.
     is_job: bool,
@@ -59,7 +63,8 @@ struct Holder {
 }
 
 impl Checkout {
-    /// Gets all of `licenses`, and waits up to `wait` for seats and for the server. Without a `folder`, it uses the
+    /// Gets all of `licenses` from the license files of the machine, or else from the server, and waits up to `wait` for
+    /// seats and for the server. Without a `folder`, it uses the
     /// default one. A job and a run of a license that is counted by run need none. Without a URL or a connection string in `setup`, it reads `LICRAFT_CONNECTION`,
     /// or the `LICRAFT_CONNECTION_<NAME>` of its vendor. If `LICRAFT_BORROW` is set, it does what [`Checkout::borrow`] does.
     ///
@@ -83,6 +88,17 @@ impl Checkout {
     /// As [`Client::open`].
     pub fn start(
         folder: Option<&Path>,
+        setup: Setup,
+        licenses: Vec<LicenseCount>,
+        wait: Duration,
+    ) -> Result<Self, AgentError> {
+        support::note_settings(&setup);
+        let started = Self::open(folder, setup, licenses, wait);
+        started.inspect_err(|error| support::note("checkout", || error.to_string()))
+    }
+
+    fn open(
+        folder: Option<&Path>,
         mut setup: Setup,
         licenses: Vec<LicenseCount>,
         wait: Duration,
@@ -90,14 +106,16 @@ impl Checkout {
         setup.check()?;
         let borrow_days = borrowing::days_from_environment()?;
         let folder = folder.filter(|folder| !folder.as_os_str().is_empty());
+        let given = (folder.map(Path::to_owned), setup.clone());
+        support::note("licenses", || format!("{licenses:?}"));
+        let (files, licenses) = FromFiles::take(&setup, licenses);
         let scope = setup.scope.get_or_insert_with(scope_of_thread).clone();
         setup.local.run.must_remember_server = setup.connection.is_some();
         setup.local.run.licenses = licenses.iter().filter(|license| license.count > 0).cloned().collect();
+        // The agent then stays in memory, and never registers.
+        setup.ephemeral |= files.has_all();
         choose_connection(&mut setup, folder)?;
-        setup.local.is_checkout = true;
-        setup.enforce.get_or_insert(true);
-        setup.send_login_name.get_or_insert(true);
-        setup.send_host_name.get_or_insert(true);
+        add_defaults(&mut setup);
         let is_job = setup.ephemeral;
         let has_token = setup.connection.is_some();
         let server_wait = setup.server_wait_ms.map_or(Duration::MAX, Duration::from_millis);
@@ -106,6 +124,7 @@ impl Checkout {
         let patience = wait.max(Duration::from_millis(client.inner.lock().core.timeout_ms));
         let holder = Arc::new(Holder {
             client,
+            files,
             licenses,
             is_job,
             has_token,
@@ -117,24 +136,7 @@ impl Checkout {
         });
         let (sender, acquired) = mpsc::channel();
         let worker = holder.clone();
-        let thread = Background::start(move || {
-            let result = worker.acquire_for_work().and_then(|()| {
-                let notices = borrow_days.map_or(Ok(Vec::new()), |days| worker.obey_borrow_variable(days))?;
-                notices.iter().for_each(|notice| tell(notice));
-                *worker.borrow_notices.lock() = notices;
-                Ok(())
-            });
-            let is_held = result.is_ok();
-            let told = if is_held { worker.tell_grace(&[]) } else { Vec::new() };
-            let providers = worker.providers();
-            if is_held {
-                worker.client.offer_seats(scope);
-            }
-            if sender.send(result).is_ok() && is_held {
-                drop(sender);
-                worker.renew(told, providers);
-            }
-        });
+        let thread = Background::start(move || worker.work(borrow_days, scope, sender));
         let thread = thread.map_err(|error| AgentError::invalid("starting a thread", error))?;
         Ok(Self {
             holder,
@@ -143,7 +145,8 @@ impl Checkout {
             process: std::process::id(),
             patience,
             lost_since: Mutex::default(),
-            outage_notices: Mutex::default(),
+            wait_notices: Mutex::default(),
+            given,
         })
     }
 
@@ -155,14 +158,13 @@ impl Checkout {
         let begun = Instant::now();
         loop {
             let left = timeout.saturating_sub(begun.elapsed());
-            let is_held = self.poll_quietly(left.min(LOOK_FOR_OUTAGE))?;
+            let is_held = self.poll_quietly(left.min(LOOK_FOR_NEWS))?;
             if is_held {
-                self.outage_notices.lock().clear();
-                return Ok(true);
+                *self.wait_notices.lock() = WaitNotices::default();
+                return self.holder.files.ensure().map(|()| true);
             }
-            // The thread of the checkout cannot tell the user: it is blocked in the attempt.
-            self.tell_outage();
-            if left <= LOOK_FOR_OUTAGE {
+            self.tell_wait();
+            if left <= LOOK_FOR_NEWS {
                 return Ok(false);
             }
         }
@@ -175,18 +177,6 @@ impl Checkout {
             Ok(result) => result.map(|()| true),
             Err(RecvTimeoutError::Timeout) => Ok(false),
             Err(RecvTimeoutError::Disconnected) => self.poll_lost(timeout),
-        }
-    }
-
-    fn tell_outage(&self) {
-        let mut told = self.outage_notices.lock();
-        match self.client().read_core(Core::outage_notice) {
-            None => told.clear(),
-            Some(notice) if told.len() < MAX_OUTAGE_NOTICES && !told.contains(&notice) => {
-                tell(&notice);
-                told.push(notice);
-            }
-            Some(_) => {}
         }
     }
 
@@ -230,24 +220,25 @@ impl Checkout {
     /// False while a seat is lost, reclaimed or freed. The checkout waits for a lost seat again, unless it is idle.
     #[must_use]
     pub fn is_held(&self) -> bool {
-        self.holder.is_held()
+        self.holder.is_held() && self.holder.files.is_held()
     }
 
     #[must_use]
     pub fn status(&self) -> Status {
-        self.client().status()
+        self.holder.status()
     }
 
-    /// What a product without a terminal should show its user: the result of `LICRAFT_BORROW`, the last day of each
-    /// grace period, and that no server can be reached while a license is missing.
-    #[must_use]
-    pub fn notices(&self) -> Vec<String> {
-        let mut notices = self.holder.borrow_notices.lock().clone();
-        notices.extend(self.client().grace_notices(&self.holder.licenses));
-        if !self.is_held() {
-            notices.extend(self.client().read_core(Core::outage_notice));
+    /// As [`available`](crate::available()). The seats of this checkout are not free.
+    ///
+    /// # Errors
+    /// As [`available`](crate::available()).
+    pub fn available(&self) -> Result<Vec<Availability>, AgentError> {
+        // A run's token may have expired, but its registration is valid.
+        if self.client().status().instance.is_some() {
+            return self.holder.files.available(self.client().available_within(self.holder.server_wait));
         }
-        notices
+        let (folder, setup) = &self.given;
+        crate::available(folder.as_deref(), setup.clone())
     }
 
     /// For other calls, such as [`Call::Measure`].
@@ -288,17 +279,15 @@ impl Drop for Checkout {
     }
 }
 
-fn tell(notice: &str) {
-    // A product without a terminal must not fail for this.
-    _ = writeln!(std::io::stderr(), "licraft: {notice}");
-}
-
-fn milliseconds(time: Duration) -> u64 {
-    u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
+pub(super) fn add_defaults(setup: &mut Setup) {
+    setup.local.is_checkout = true;
+    setup.enforce.get_or_insert(true);
+    setup.send_login_name.get_or_insert(true);
+    setup.send_host_name.get_or_insert(true);
 }
 
 /// Finds the connection string, and decides whether the product is a job.
-fn choose_connection(setup: &mut Setup, folder: Option<&Path>) -> Result<(), AgentError> {
+pub(super) fn choose_connection(setup: &mut Setup, folder: Option<&Path>) -> Result<(), AgentError> {
     let has_folder = folder.is_some();
     // A job needs no home directory. A product gets this error when it opens the directory.
     let folder = folder.map(Path::to_owned).or_else(|| default_folder(setup).ok());
@@ -312,6 +301,37 @@ fn choose_connection(setup: &mut Setup, folder: Option<&Path>) -> Result<(), Age
 }
 
 impl Holder {
+    /// The thread of the checkout: it gets the licenses, sends the result, and renews them.
+    fn work(&self, borrow_days: Option<u64>, scope: String, sender: Sender<Result<(), AgentError>>) {
+        let result = self.acquire_for_work().and_then(|()| self.obey_borrow_variable(borrow_days));
+        support::note("checkout", || {
+            result.as_ref().map_or_else(ToString::to_string, |()| "it has its licenses".into())
+        });
+        support::note_state(|| self.status());
+        if let Err(error) = result {
+            // Without a server, the denial of the files is the error itself.
+            let denial = self.files.denial_of_rest().filter(|denial| denial.code() != error.code());
+            denial.iter().for_each(|denial| tell(&denial.to_string()));
+            // This fails only if nobody waits any more.
+            _ = sender.send(Err(error));
+            return;
+        }
+        let told = self.tell_news(&[]);
+        let providers = self.providers();
+        self.client.offer_seats(scope);
+        if sender.send(Ok(())).is_ok() {
+            drop(sender);
+            self.renew(told, providers);
+        }
+    }
+
+    fn status(&self) -> Status {
+        let mut status = self.client.status();
+        self.files.add_to(&mut status);
+        status
+    }
+
+    /// Whether it has the licenses that no file covers.
     fn is_held(&self) -> bool {
         has_all(&self.client.status(), &self.licenses)
     }
@@ -396,10 +416,8 @@ impl Holder {
             return Ok(());
         }
         if !self.can_register() {
-            let advice =
-                "ask your license administrator for one, and enter it in the product or set LICRAFT_CONNECTION";
-            let skipped = self.client.connections.all_skipped();
-            return Err(skipped.unwrap_or_else(|| AgentError::no_connection("is set", advice)));
+            let cause = self.files.denial_of_rest().or_else(|| self.client.connections.all_skipped());
+            return Err(cause.unwrap_or_else(|| self.files.no_connection()));
         }
         self.client.plan_request(&self.request(), waits);
         self.client.call(Call::Register { token: String::new(), new_key: false })
@@ -443,15 +461,6 @@ impl Holder {
         AgentError::denied(code, tag, detail, self.client.denial_cause(tag))
     }
 
-    /// Prints the notices that are not among `told`, and returns all.
-    fn tell_grace(&self, told: &[String]) -> Vec<String> {
-        let notices = self.client.grace_notices(&self.licenses);
-        for notice in notices.iter().filter(|notice| !told.contains(notice)) {
-            tell(notice);
-        }
-        notices
-    }
-
     /// The number of jobs around the product, if they provide any of its licenses.
     fn providers(&self) -> Option<usize> {
         let jobs = self.client.outer_jobs();
@@ -481,7 +490,7 @@ impl Holder {
                 self.client.with_core(|core| core.surrender_freed(crate::now()));
             }
             self.client.with_core(|core| core.obey_reclaims(crate::now()));
-            told = self.tell_grace(&told);
+            told = self.tell_news(&told);
         }
     }
 

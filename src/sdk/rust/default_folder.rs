@@ -3,7 +3,7 @@
 use crate::environment::vendor_mark;
 use crate::{Client, system};
 use agent::{AgentError, Setup, root_mark};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 /// A name is cut to this many characters, so that two fit into one file name.
 const MAX_NAME: usize = 64;
@@ -13,15 +13,24 @@ pub(super) fn default_folder(setup: &Setup) -> Result<PathBuf, AgentError> {
     let missing = |why: &str| AgentError::invalid("the default state directory", why);
     let product = setup.product.as_ref().ok_or_else(|| missing("it needs the product ID"))?;
     let home = system::state_home().ok_or_else(|| missing("this user has no home directory; name a directory"))?;
-    // A Mac changes its name with the network, and would lose its borrowed seats on the way.
-    let host = if cfg!(target_os = "macos") { None } else { system::host_name() };
-    let host = host.map(|host| format!("@{}", file_name(&host.to_ascii_lowercase()))).unwrap_or_default();
-    let folder = |suffix: &str| home.join("licraft").join(format!("{}{suffix}{host}", file_name(&product.pid)));
+    let folder = |suffix: &str| for_this_host(&home.join("licraft"), &(file_name(&product.pid) + suffix));
     let Some(mark) = setup.settings.root.as_ref().and_then(root_mark) else { return Ok(folder("")) };
     // Another vendor may have chosen the same product ID.
     let marked = folder(&format!("-{mark}"));
     let is_taken = vendor_mark(None, Some(&folder("")))?.is_some_and(|other| other != mark);
     Ok(if is_taken || Client::exists(&marked) { marked } else { folder("") })
+}
+
+fn for_this_host(parent: &Path, product: &str) -> PathBuf {
+    // A Mac changes its name with the network, and would lose its borrowed seats on the way.
+    let host = if cfg!(target_os = "macos") { None } else { system::host_name() };
+    let host = host.map(|host| format!("@{}", file_name(&host.to_ascii_lowercase()))).unwrap_or_default();
+    let named = parent.join(format!("{product}{host}"));
+    #[cfg(target_os = "linux")]
+    if let Some(machine) = crate::assigned_name::substitute() {
+        return crate::assigned_name::take_over(parent.join(format!("{product}@{machine}")), &named);
+    }
+    named
 }
 
 /// A name that every file system takes. If that changes it, a hash keeps different names apart.

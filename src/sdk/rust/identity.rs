@@ -48,18 +48,27 @@ fn default_label() -> Result<String, AgentError> {
     }
 }
 
-/// Clones of a disk image have the same ID, but different names.
-fn machine(hides_host: bool) -> Option<String> {
+/// Describes the machine by its ID and its name. Clones of a disk image have the same ID, but different names.
+fn add_machine(setup: &mut Setup, hides_host: bool) {
     let id = system::machine_id();
-    // A Mac's ID belongs to its hardware, and its name changes with the network.
-    if cfg!(target_os = "macos") {
-        return Some(id? + "\n");
+    let with_name = |name: &str| format!("{}\n{name}", id.as_deref().unwrap_or_default());
+    #[cfg(target_os = "linux")]
+    if crate::assigned_name::substitute().is_some() {
+        let taken_over = crate::default_folder::default_folder(setup).ok();
+        let former_name = taken_over.and_then(|folder| crate::assigned_name::former_name(&folder));
+        let mut names = Vec::from_iter(system::host_name().into_iter().chain(former_name));
+        names.dedup_by(|one, other| one.eq_ignore_ascii_case(other));
+        setup.local.former_machines = names.iter().map(|name| with_name(name)).collect();
+        setup.local.machine = Some(with_name(""));
+        return;
     }
-    // Without a secret ID, the name could be guessed from the hash.
-    if id.is_none() && hides_host {
-        return None;
-    }
-    Some(format!("{}\n{}", id.unwrap_or_default(), system::host_name()?))
+    setup.local.machine = match id {
+        // A Mac's ID belongs to its hardware, and its name changes with the network.
+        Some(_) if cfg!(target_os = "macos") => Some(with_name("")),
+        // Without a secret ID, the name could be guessed from the hash.
+        None if hides_host || cfg!(target_os = "macos") => None,
+        _ => system::host_name().map(|name| with_name(&name)),
+    };
 }
 
 pub(super) fn add_default_names(setup: &mut Setup) -> Result<(), AgentError> {
@@ -73,7 +82,7 @@ pub(super) fn add_default_names(setup: &mut Setup) -> Result<(), AgentError> {
     let sends_login_name = setup.send_login_name.or(setup.ephemeral.then_some(true));
     setup.local.login = name(sends_login_name, privacy.hides_user, system::login_name);
     setup.local.host = name(setup.send_host_name, privacy.hides_host, system::host_name);
-    setup.local.machine = machine(privacy.hides_host || setup.send_host_name == Some(false));
+    add_machine(setup, privacy.hides_host || setup.send_host_name == Some(false));
     let has_label = setup.settings.label.as_ref().is_some_and(|label| !label.is_empty());
     let keeps_label = setup.local.keeps_label && !setup.ephemeral;
     if !has_label && !keeps_label {

@@ -5,9 +5,12 @@
 
 #[doc(hidden)]
 pub mod ancestry;
+#[cfg(target_os = "linux")]
+mod assigned_name;
 #[cfg(feature = "tokio")]
 mod asynchronous;
 mod authority;
+mod available;
 mod background;
 #[doc(hidden)]
 pub mod borrowing;
@@ -24,6 +27,8 @@ mod https;
 #[doc(hidden)]
 pub mod identity;
 mod interrupt;
+#[doc(hidden)]
+pub mod license_files;
 mod nesting;
 mod opened;
 mod opening;
@@ -38,6 +43,7 @@ pub mod root_change;
 mod seat_files;
 mod sharing;
 mod socket;
+mod support;
 mod system;
 mod transport;
 
@@ -45,6 +51,7 @@ pub use agent::*;
 #[cfg(feature = "tokio")]
 pub use asynchronous::Agent;
 
+pub use available::available;
 use call::RunningCall;
 pub use checkout::Checkout;
 #[doc(hidden)]
@@ -53,6 +60,7 @@ use environment::Connections;
 #[doc(hidden)]
 pub use fallback::{ProxyLookup, set_proxy_lookup};
 use interrupt::Interrupt;
+pub use license_files::machine_code;
 use opened::Opened;
 use parking_lot::Mutex;
 use placement::Placement;
@@ -62,10 +70,12 @@ pub use placement::has_state;
 pub use seat_files::SEATS_VARIABLE;
 use seat_files::SeatFiles;
 use sharing::Sharing;
-use std::io::ErrorKind;
+use std::io::{ErrorKind, Write};
 use std::path::Path;
 use std::sync::LazyLock;
 use std::time::{Duration, Instant, UNIX_EPOCH};
+#[doc(hidden)]
+pub use support::SUPPORT_VARIABLE;
 #[cfg(windows)]
 #[doc(hidden)]
 pub use system::ansi_path;
@@ -83,8 +93,17 @@ pub type Clock = Box<dyn Fn() -> Now + Send + Sync>;
 #[must_use]
 pub fn now() -> Now {
     static BOOT: LazyLock<u64> = LazyLock::new(|| system::boot().unwrap_or_default());
-    let ms = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
-    Now { wall: ms(UNIX_EPOCH.elapsed().unwrap_or_default()), uptime: ms(system::uptime()), boot: *BOOT }
+    let wall = milliseconds(UNIX_EPOCH.elapsed().unwrap_or_default());
+    Now { wall, uptime: milliseconds(system::uptime()), boot: *BOOT }
+}
+
+fn milliseconds(time: Duration) -> u64 {
+    u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
+}
+
+fn tell(notice: &str) {
+    // A product without a terminal must not fail for this.
+    _ = writeln!(std::io::stderr(), "licraft: {notice}");
 }
 
 /// Threads can share it. Calls take turns, and [`Client::status`] never waits for the network.
@@ -149,6 +168,14 @@ impl Client {
     /// # Errors
     /// As [`Client::open`].
     pub fn open_at(folder: &Path, setup: Setup, clock: Clock) -> Result<Self, AgentError> {
+        // A checkout has recorded its settings as the product has given them.
+        if !setup.local.is_checkout {
+            support::note_settings(&setup);
+        }
+        Self::open_state(folder, setup, clock).inspect_err(|error| support::note("opening", || error.to_string()))
+    }
+
+    fn open_state(folder: &Path, setup: Setup, clock: Clock) -> Result<Self, AgentError> {
         setup.check()?;
         let seat_files = SeatFiles::find(setup.scope.as_deref());
         let (placement, opened) = if setup.ephemeral || setup.local.run.licenses.is_empty() {
@@ -297,6 +324,12 @@ impl Client {
         licenses.iter().filter_map(|license| core.grace_notice(&license.tag, clock())).collect()
     }
 
+    /// What to tell the user about `licenses`: a grace period, a trial, and until when they are borrowed.
+    #[must_use]
+    pub fn notices(&self, licenses: &[LicenseCount]) -> Vec<String> {
+        self.read_core(|core, now| licenses.iter().flat_map(|license| core.notices(&license.tag, now)).collect())
+    }
+
     /// The time until [`Call::Maintain`] has something to do.
     #[must_use]
     pub fn due_in(&self) -> Duration {
@@ -362,17 +395,31 @@ impl Client {
 
     fn race(&self, request: &Request) -> race::Finish {
         let mut transport = self.transport.lock();
-        match self.read_core(|core, _| transport.update(core).map(|()| core.race())) {
+        let finish = match self.read_core(|core, _| transport.update(core).map(|()| core.race())) {
             Ok(rules) => race::run(&mut transport, request, &rules),
             Err(error) => race::Finish {
                 url: request.url.clone(),
                 event: Event::Failed(Failure::Mismatch, error.to_string()),
                 others: Vec::new(),
             },
-        }
+        };
+        support::note_attempt(&finish);
+        finish
     }
 
     fn drive(&self, first: Event, wait: Option<Duration>) -> Result<Vec<u8>, AgentError> {
+        let is_routine = matches!(first, Event::Call(Call::Maintain | Call::Measure { .. }));
+        let result = self.run_call(first, wait);
+        if let Err(error) = &result {
+            support::note("failure", || error.to_string());
+        }
+        if !is_routine {
+            support::note_state(|| self.status());
+        }
+        result
+    }
+
+    fn run_call(&self, first: Event, wait: Option<Duration>) -> Result<Vec<u8>, AgentError> {
         let _calling = self.calling.lock();
         let mut call = RunningCall::new(self, first, wait);
         let mut event = Event::Waited;

@@ -5,7 +5,7 @@ use crate::environment::Connections;
 use crate::folder::Folder;
 use crate::sharing::Sharing;
 use crate::transport::Transport;
-use crate::{Clock, identity};
+use crate::{Clock, identity, support};
 use agent::{AgentError, Core, Setup};
 use std::path::Path;
 
@@ -24,6 +24,9 @@ impl Opened {
         let folder = &if has_default { default_folder(&setup)? } else { folder.into() };
         let connections = Connections::for_product(&setup, Some(folder))?;
         let folder = (!setup.ephemeral).then(|| Folder::open(folder)).transpose().map_err(AgentError::State)?;
+        support::note("directory", || {
+            folder.as_ref().map_or("none".into(), |folder| folder.path.display().to_string())
+        });
         if let Some(connection) = connections.own()? {
             let urls = connection.urls.clone();
             setup.connection = match &folder {

@@ -2,12 +2,14 @@
 
 use crate::Client;
 use agent::message::RefusedAnswer;
-use agent::pools::Pools;
+use agent::pools::{Detail, Pools};
 use agent::{AgentError, Event, Failure};
 use std::time::{Duration, Instant};
 
 /// The pause after all URLs have failed. A failover takes about a second.
 const RETRY: Duration = Duration::from_millis(500);
+/// As in a checkout, even the shortest limit leaves a server this long to respond.
+const SHORTEST_LIMIT: Duration = Duration::from_secs(2);
 
 impl Client {
     /// The pools of the virtual account of this product, or of `token`. With a `tag`, only that license.
@@ -16,11 +18,18 @@ impl Client {
     /// When the server refuses, or no server responds in time.
     #[doc(hidden)]
     pub fn pools(&self, token: Option<&str>, tag: Option<&str>) -> Result<Pools, AgentError> {
+        self.query(token, Detail::Seats(tag), Duration::MAX)
+    }
+
+    /// Tries for one timeout, but no longer than `limit`.
+    pub(super) fn query(&self, token: Option<&str>, detail: Detail<'_>, limit: Duration) -> Result<Pools, AgentError> {
         let begun = Instant::now();
-        let timeout = Duration::from_millis(self.inner.lock().core.timeout_ms);
+        let timeout = Duration::from_millis(self.inner.lock().core.timeout_ms).min(limit.max(SHORTEST_LIMIT));
         let mut attempts = 0;
         loop {
-            let query = self.read_core(|core, now| core.pool_query(token, tag, now))?;
+            let mut query = self.read_core(|core, now| core.pool_query(token, detail, now))?;
+            let left = timeout.saturating_sub(begun.elapsed()).max(RETRY);
+            query.timeout_ms = query.timeout_ms.min(crate::milliseconds(left));
             attempts += 1;
             let event = self.race(&query).event;
             if let Event::Answer { status: 503, body } = &event {

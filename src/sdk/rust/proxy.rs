@@ -86,7 +86,9 @@ pub(super) fn confirm_tunnel(socket: &mut Socket, proxy: &Address, server: &Addr
             "it needs a login by NTLM or Kerberos, which licraft does not support; ask the network team to allow \
              {host} without a login"
         ))),
-        407 if proxy.login.is_some() => Err(mismatch("it rejects the name or the password")),
+        407 if proxy.login.is_some() => {
+            Err(mismatch("the name or the password for the proxy is wrong; correct it in the proxy's URL"))
+        }
         407 => Err(mismatch(format!("it needs a name and a password: set {VARIABLE}=http://NAME:PASSWORD@HOST:PORT"))),
         status => Err(io::Error::other(format!(
             "it did not open a connection (HTTP {status}); ask the network team to allow CONNECT to {host}"

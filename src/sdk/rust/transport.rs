@@ -70,14 +70,19 @@ pub(super) struct Address {
 
 impl Address {
     pub(super) fn parse(text: &str, scheme: &str, port: u16) -> Option<Self> {
-        let uri = text.parse::<http::Uri>().ok().filter(|uri| uri.scheme_str() == Some(scheme))?;
+        let rest = text.split_once("://").filter(|(given, _)| given.eq_ignore_ascii_case(scheme))?.1;
+        // As in curl, a login can have characters that a URI must not, such as the backslash of `CORP\ann`.
+        let authority_end = rest.find(['/', '?', '#']).unwrap_or(rest.len());
+        let login = rest[..authority_end].rsplit_once('@').map(|(login, _)| login);
+        let without_login = &rest[login.map_or(0, |login| login.len() + 1)..];
+        let uri = format!("{scheme}://{without_login}").parse::<http::Uri>().ok()?;
         let (host, authority) = (uri.host().filter(|host| !host.is_empty())?, uri.authority()?.as_str());
         let port = if authority.ends_with(host) { port } else { uri.port_u16()? };
         Some(Self {
             host: host.trim_matches(['[', ']']).into(),
             host_and_port: format!("{host}:{port}"),
             path: if uri.path() == "/" { PATHS[0].into() } else { uri.path_and_query()?.to_string() },
-            login: authority.rsplit_once('@').map(|(login, _)| percent_encoding::percent_decode_str(login).collect()),
+            login: login.map(|login| percent_encoding::percent_decode_str(login).collect()),
         })
     }
 

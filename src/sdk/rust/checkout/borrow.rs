@@ -2,6 +2,7 @@
 
 use super::{Checkout, Holder};
 use crate::borrowing::{self, MAX_DAYS};
+use crate::tell;
 use agent::{AgentError, Call};
 
 impl Checkout {
@@ -20,6 +21,8 @@ impl Checkout {
         }
         let holder = &self.holder;
         match days {
+            // A license file needs no network anyway.
+            _ if holder.files.has_all() => {}
             0 => holder.client.end_borrowing(&holder.licenses).map(drop)?,
             days => holder.borrow(days)?,
         }
@@ -50,8 +53,23 @@ impl Holder {
     }
 
     /// Does what `LICRAFT_BORROW` asks for, with the licenses that the checkout has just got. After a denial, the
-    /// product works on with its lease. Returns what to tell the user.
-    pub(super) fn obey_borrow_variable(&self, days: u64) -> Result<Vec<String>, AgentError> {
+    /// product works on with its lease.
+    pub(super) fn obey_borrow_variable(&self, days: Option<u64>) -> Result<(), AgentError> {
+        let Some(days) = days else { return Ok(()) };
+        if self.files.has_all() {
+            return Ok(());
+        }
+        let mut notices = self.borrow_or_return(days)?;
+        // The date of a borrowed license is a notice at every start.
+        let lasting = self.client.notices(&self.licenses);
+        notices.retain(|notice| !lasting.contains(notice));
+        notices.iter().for_each(|notice| tell(notice));
+        *self.borrow_notices.lock() = notices;
+        Ok(())
+    }
+
+    /// Returns what to tell the user.
+    fn borrow_or_return(&self, days: u64) -> Result<Vec<String>, AgentError> {
         if days == 0 {
             let notice = self.client.end_borrowing(&self.licenses)?;
             // The response to the return can deny a license, for example because it has expired.

@@ -11,7 +11,8 @@ use unix as native;
 use windows as native;
 
 pub(super) use native::{
-    boot, has_killed_threads, keep_library_loaded, open_private, read, remove, replace, state_home, uptime,
+    boot, has_killed_threads, keep_library_loaded, license_directory, open_private, read, remove, replace, state_home,
+    uptime,
 };
 #[cfg(unix)]
 pub(super) use unix::make_private;

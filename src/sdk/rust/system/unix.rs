@@ -100,6 +100,13 @@ pub(crate) fn state_home() -> Option<PathBuf> {
     super::directory_in("XDG_STATE_HOME").or_else(|| Some(home()?.join(".local/state")))
 }
 
+/// Where the license files of all users are.
+#[allow(clippy::unnecessary_wraps, reason = "it can be unknown on Windows")]
+pub(crate) fn license_directory() -> Option<PathBuf> {
+    let is_mac = cfg!(target_os = "macos");
+    Some(if is_mac { "/Library/Application Support/licraft/licenses" } else { "/etc/licraft-licenses" }.into())
+}
+
 #[cfg(not(target_os = "macos"))]
 pub(super) fn machine_id() -> Option<String> {
     ["/etc/machine-id", "/var/lib/dbus/machine-id"].into_iter().find_map(|path| fs::read_to_string(path).ok())

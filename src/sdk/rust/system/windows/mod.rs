@@ -51,6 +51,11 @@ pub(crate) fn state_home() -> Option<std::path::PathBuf> {
     super::directory_in("LOCALAPPDATA")
 }
 
+/// Where the license files of all users are.
+pub(crate) fn license_directory() -> Option<std::path::PathBuf> {
+    Some(super::directory_in("ProgramData")?.join("licraft").join("licenses"))
+}
+
 fn checked(result: i32) -> io::Result<()> {
     if result == 0 { Err(io::Error::last_os_error()) } else { Ok(()) }
 }
