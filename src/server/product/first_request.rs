@@ -26,7 +26,7 @@ impl Service {
         if !is_job || !registration.ignored.iter().any(|name| name == FIELD) {
             return None;
         }
-        let (mut payload, Extensions { separately, enforce, host, machine, .. }) =
+        let (mut payload, Extensions { separately, enforce, host, machine, former_machines, .. }) =
             request::carried(registration, bytes).ok()?;
         let ignored = std::mem::take(&mut payload.ignored);
         let Ok(Numbered { number, digest, asked: Asked::Authorize(usage), sender, mut run }) =
@@ -38,14 +38,22 @@ impl Service {
         registration.ignored.extend(ignored.iter().map(|name| format!("{FIELD}.{name}")));
         run.machine.clone_from(&machine);
         let machine = machine.filter(|_| state.needs_machine(account, &usage));
+        let former_machines = if machine.is_some() { former_machines } else { Vec::new() };
         let action = if separately {
             InstanceAction::AuthorizeSeparately { usage }
         } else {
             InstanceAction::Authorize { usage }
         };
         let address = Some(source.to_canonical().to_string());
-        let sender =
-            Sender { address, host, machine, enforces: enforce, run_lease: run.lease(&state, account), ..sender };
+        let sender = Sender {
+            address,
+            host,
+            machine,
+            former_machines,
+            enforces: enforce,
+            run_lease: run.lease(&state, account),
+            ..sender
+        };
         let before = state.account(account).map(|account| account.sync.last_response);
         // A new instance has no copies yet.
         let circumstances =

@@ -8,7 +8,7 @@ use agent::message::{
 };
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
-use license::{Device, Digest32, Link, MAX_LICENSES_PER_INSTANCE, Millis, Release, Sender, Udi};
+use license::{Device, Digest32, Link, MAX_LICENSES_PER_INSTANCE, MAX_NAME, Millis, Release, Sender, Udi};
 use net::Problem;
 use pki::ca::csr_public_key;
 use pki::jws::{Header, Jws, PublicKey};
@@ -29,6 +29,8 @@ const MAX_NUMBER: u64 = (1 << 53) - 1;
 /// How many ignored members an answer names, and how many characters of each.
 const MAX_IGNORED: usize = 16;
 const MAX_MEMBER: usize = 64;
+/// An agent knows the present host name, and the one in its state directory's name.
+const MAX_FORMER_MACHINES: usize = 2;
 
 /// A request with an unchecked signature.
 #[derive(Debug)]
@@ -149,6 +151,7 @@ pub(super) struct Extensions {
     pub enforce: bool,
     pub host: Option<String>,
     pub machine: Option<String>,
+    pub former_machines: Vec<String>,
     pub end_borrowing: bool,
 }
 
@@ -160,6 +163,7 @@ pub(super) fn extensions(payload: &mut RequestPayload, bytes: &[u8]) -> Result<E
         enforce: Option<serde_json::Value>,
         host: Option<String>,
         machine: Option<String>,
+        former_machines: Option<Vec<String>>,
         end_borrowing: Option<serde_json::Value>,
     }
     let kind = payload.kind;
@@ -174,11 +178,22 @@ pub(super) fn extensions(payload: &mut RequestPayload, bytes: &[u8]) -> Result<E
     let separately = kind == RequestType::Authorize && flag("separately", members.separately)?;
     let enforce = flag("enforce", members.enforce)?;
     let end_borrowing = kind == RequestType::Authorize && flag("end_borrowing", members.end_borrowing)?;
-    payload.ignored.retain(|ignored| ignored != "host" && ignored != "machine");
+    payload.ignored.retain(|ignored| !matches!(ignored.as_str(), "host" | "machine" | "former_machines"));
+    let former_machines = former_machines(members.former_machines.unwrap_or_default())?;
     let machine = members.machine.filter(|machine| !machine.trim().is_empty());
     // An empty host is an opt-out. White space says nothing.
     let host = members.host.filter(|host| host.is_empty() || !host.trim().is_empty());
-    Ok(Extensions { separately, enforce, host, machine, end_borrowing })
+    Ok(Extensions { separately, enforce, host, machine, former_machines, end_borrowing })
+}
+
+/// Checks the size of the field `former_machines`.
+pub(super) fn former_machines(hashes: Vec<String>) -> Result<Vec<String>, Problem> {
+    let is_hash = |hash: &String| !hash.trim().is_empty() && hash.len() <= MAX_NAME;
+    if hashes.len() > MAX_FORMER_MACHINES || !hashes.iter().all(is_hash) {
+        let detail = format!("former_machines has at most {MAX_FORMER_MACHINES} hashes, each of 1 to {MAX_NAME} bytes");
+        return Err(malformed(detail));
+    }
+    Ok(hashes)
 }
 
 /// The `authorize` request that the registration in `bytes` carries, as if it had come on its own.

@@ -272,10 +272,12 @@ impl Service {
         ask: &Attributed<'_>,
         id: InstanceId,
         request: Numbered,
-        request::Extensions { separately, enforce: enforces, host, machine, end_borrowing }: request::Extensions,
+        extensions: request::Extensions,
         address: Option<IpAddr>,
     ) -> Result<Signed, Problem> {
         let Numbered { number, digest, mut asked, mut sender, run } = request;
+        let request::Extensions { separately, enforce: enforces, host, machine, former_machines, end_borrowing } =
+            extensions;
         let dates = ReleaseDates::of(&sender);
         let (asker, may_free, sender, before) = {
             let state = self.context.ledger.state();
@@ -305,8 +307,10 @@ impl Service {
         let state = self.context.ledger.state();
         let host = host.filter(|host| state.needs_host(id, host));
         let machine = machine.filter(|_| needs_machine(&state, id, &action));
+        let former_machines = if machine.is_some() { former_machines } else { Vec::new() };
         let address = address.map(|address| address.to_string());
-        let sender = Sender { address, host, machine, enforces, ends_borrowing: end_borrowing, ..sender };
+        let sender =
+            Sender { address, host, machine, former_machines, enforces, ends_borrowing: end_borrowing, ..sender };
         let command = Command::Numbered { instance: id, number, digest, action, sender };
         drop(state);
         let instance = id.to_string();

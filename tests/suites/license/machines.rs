@@ -6,6 +6,8 @@ use license::*;
 use proptest::prelude::*;
 
 const MACHINES: [&str; 3] = ["lab-1", "lab-2", "lab-3"];
+/// What newer agents send on these machines.
+const NEW_HASHES: [&str; 3] = ["id-1", "id-2", "id-3"];
 
 fn per_device() -> Server {
     Server::with(Policy { counted_by: CountedBy::Device, borrow_days: Some(30), ..seats() })
@@ -37,6 +39,66 @@ fn the_users_of_one_machine_share_its_licenses() {
     assert_eq!(server.in_use(), 10);
 }
 
+/// The request of a newer agent on the machine that older ones call `former`.
+fn updated(former: &str, sender: Sender) -> Sender {
+    Sender { former_machines: vec![former.into()], ..sender }
+}
+
+#[test]
+fn old_and_new_agents_of_one_machine_share_its_licenses() {
+    let mut server = per_device();
+    for product in [0, 1, 2] {
+        assert_eq!(ask_on(&mut server, product, "old", 10, holding(0)), (10, None));
+    }
+    assert_eq!(ask_on(&mut server, 0, "new", 10, updated("old", holding(10))), (10, None));
+    assert_eq!(ask_on(&mut server, 3, "old", 10, holding(0)), (10, None), "an older agent that starts later");
+    for product in [0, 3] {
+        server.send(product, server.number(product) + 1, &[], holding(0));
+        server.run(Command::RemoveInstance { instance: server.products[product] });
+    }
+    assert_eq!(ask_on(&mut server, 1, "old", 10, holding(10)), (10, None), "without the newer agent");
+    assert_eq!(ask_on(&mut server, 2, "other", 10, holding(10)), (0, only(0)));
+    assert_eq!(server.in_use(), 10);
+}
+
+#[test]
+fn the_licenses_of_removed_products_follow_their_machine() {
+    for sender in [borrowing(), holding(0)] {
+        let mut server = per_device();
+        ask_on(&mut server, 0, "old", 10, sender);
+        server.run(Command::RemoveInstance { instance: server.products[0] });
+        assert_eq!(ask_on(&mut server, 1, "new", 10, holding(0)).0, 0);
+        assert_eq!(ask_on(&mut server, 1, "new", 10, updated("old", holding(0))), (10, None));
+        assert_eq!(server.in_use(), 10);
+        ask_on(&mut server, 1, "new", 0, updated("old", holding(0)));
+        assert_eq!(server.in_use(), 10, "they are still borrowed or held back");
+    }
+}
+
+#[test]
+fn a_former_machine_changes_nothing_in_other_virtual_accounts_or_for_serial_numbers() {
+    let mut server = per_device();
+    server.give_lab(5, None);
+    for product in [0, 1] {
+        server.join_lab(product);
+        assert_eq!(ask_on(&mut server, product, "old", 5, holding(0)), (5, None));
+    }
+    assert_eq!(ask_on(&mut server, 2, "new", 2, updated("old", holding(0))), (2, None));
+    assert_eq!(ask_on(&mut server, 0, "old", 5, holding(5)), (5, None));
+    assert_eq!(server.ask(3, 3), (3, None));
+    ask_on(&mut server, 2, "new", 2, updated("SN3", holding(2)));
+    assert_eq!(server.in_use(), 10);
+}
+
+#[test]
+fn a_request_with_former_machines_succeeds_during_an_upgrade() {
+    let mut server = Server::of_version(OLDEST_DATA_VERSION, Policy { counted_by: CountedBy::Device, ..seats() });
+    let sender = Sender { machine: Some("new".into()), ..holding(0) };
+    let logged = server.state.for_log(request(&server, 0, 1, updated("old", sender.clone()))).unwrap();
+    assert_eq!(logged, server.state.for_log(request(&server, 0, 1, sender)).unwrap());
+    assert_eq!(short(&granted(server.run(logged))), (1, None));
+}
+
 #[test]
 fn a_returned_seat_becomes_a_lease_before_a_waiter_can_take_it() {
     let mut server = Server::with(Policy { borrow_days: Some(30), ..seats() });
@@ -52,15 +114,15 @@ fn a_returned_seat_becomes_a_lease_before_a_waiter_can_take_it() {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 48, failure_persistence: None, ..ProptestConfig::default() })]
 
-    /// The manual: all products on one machine share a license, and the hard limit holds.
+    /// The manual: all products on one machine share a license, whatever their agents, and the hard limit holds.
     #[test]
     fn the_pool_counts_the_highest_count_of_each_machine(
-        steps in prop::collection::vec((0..8u8, 0..4usize, 0..3usize, 0..8u64), 50),
+        steps in prop::collection::vec((0..8u8, 0..4usize, 0..3usize, 0..8u64, any::<bool>()), 50),
     ) {
         let mut server = per_device();
         // The machine and the count of each product, and then of the removed ones that have borrowed.
         let mut held = vec![(0, 0); 4];
-        for (key, (what, product, machine, count)) in (100..).zip(steps) {
+        for (key, (what, product, machine, count, is_updated)) in (100..).zip(steps) {
             let instance = server.products[product];
             if what == 0 {
                 if server.state.instance(instance).unwrap().borrowed().next().is_some() {
@@ -76,7 +138,11 @@ proptest! {
                 server.products[product] = new.instance;
             } else {
                 let sender = if what == 1 { borrowing() } else { holding(0) };
-                let (granted, denial) = ask_on(&mut server, product, MACHINES[machine], count, sender);
+                let (granted, denial) = if is_updated {
+                    ask_on(&mut server, product, NEW_HASHES[machine], count, updated(MACHINES[machine], sender))
+                } else {
+                    ask_on(&mut server, product, MACHINES[machine], count, sender)
+                };
                 let others = held.iter().enumerate().filter(|(other, on)| *other != product && on.0 == machine);
                 let is_covered = others.map(|(_, on)| on.1).max() >= Some(count);
                 prop_assert!(!is_covered || !denial.is_some_and(Denial::is_shortage), "its machine has them");

@@ -218,6 +218,17 @@ impl Holders {
         groups.take_while(move |(group, _)| (group.0, group.1) == (va, license)).map(|(_, sharers)| sharers)
     }
 
+    /// The instances that use a license per device on a machine, by their counts and then by their ids.
+    pub fn on_machine(
+        &self,
+        (va, license): PoolKey,
+        machine: &str,
+    ) -> impl DoubleEndedIterator<Item = (u64, InstanceId)> {
+        let group = (va, license, CountedBy::Device, machine.to_owned());
+        let shares = self.shares.range((group.clone(), 0, InstanceId(0))..(group, u64::MAX, InstanceId(0)));
+        shares.map(|(_, count, instance)| (*count, *instance))
+    }
+
     /// See [`State::sharer`].
     pub fn sharer(&self, instance: &Instance, license: LicenseId) -> Option<(u64, InstanceId)> {
         self.sharers(instance, license).next_back()

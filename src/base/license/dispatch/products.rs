@@ -15,10 +15,12 @@ impl Apply<'_> {
         host: Option<&str>,
     ) -> Result<(), Refusal> {
         sender.address.iter().try_for_each(|address| inputs::text("address", address, MAX_NAME))?;
-        sender.machine.iter().try_for_each(|machine| inputs::text("machine", machine, MAX_NAME))?;
+        let mut machines = sender.machine.iter().chain(&sender.former_machines);
+        machines.try_for_each(|machine| inputs::text("machine", machine, MAX_NAME))?;
         sender.host.iter().try_for_each(|host| inputs::text("host", host, MAX_TEXT))?;
         self.source.clone_from(&sender.address);
         self.machine.clone_from(&sender.machine);
+        self.former_machines.clone_from(&sender.former_machines);
         self.enforces = sender.enforces;
         self.ends_borrowing = sender.ends_borrowing;
         match host {

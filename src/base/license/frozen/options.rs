@@ -68,6 +68,7 @@ fn drop_new_fields(command: &mut Command) {
     let drop_from = |sender: &mut Sender| {
         sender.run_lease = 0;
         sender.releases.clear();
+        sender.former_machines.clear();
     };
     match command {
         Command::Numbered { sender, .. } => drop_from(sender),

@@ -341,6 +341,8 @@ pub struct Sender {
     pub run_lease: u64,
     /// They replace its version and release date for some licenses.
     pub releases: Vec<Release>,
+    /// What older agents have sent as `machine` on the same machine.
+    pub former_machines: Vec<String>,
 }
 
 impl Sender {

@@ -67,6 +67,7 @@ pub(crate) struct Apply<'a> {
     pub source: Option<String>,
     pub host: Option<Arc<str>>,
     pub machine: Option<String>,
+    pub former_machines: Vec<String>,
     pub ends_borrowing: bool,
     pub enforces: bool,
 }
@@ -91,6 +92,7 @@ impl<'a> Apply<'a> {
             source: None,
             host: None,
             machine: None,
+            former_machines: Vec::new(),
             ends_borrowing: false,
             enforces: false,
         }

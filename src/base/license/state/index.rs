@@ -43,6 +43,8 @@ pub(crate) struct Index {
     pub held_back: OrdSet<(Digest32, (Millis, InstanceId, LicenseId))>,
     pub held_back_in: OrdSet<(VirtualAccountId, LicenseId, Millis, InstanceId)>,
     pub holders: Holders,
+    /// The instances by each [`crate::InstanceMachine::former`].
+    pub former_machines: OrdSet<(VirtualAccountId, String, InstanceId)>,
     pub names: Names,
     pub rules: OrdMap<PoolKey, Arc<PoolRules>>,
     pub domains: Domains,
@@ -103,7 +105,7 @@ impl Index {
         index.demands = Demands::of(state);
         state.denials.values().for_each(|record| index.denials.add(record));
         for known in state.machines.rows() {
-            index.set_machine(known.instance, Some(&known.machine));
+            index.add_machine(known);
         }
         for instance in state.instances.values() {
             // Only damaged data has a record without its virtual account. `check()` reports it.

@@ -1,4 +1,5 @@
-//! The pinned requests for runs, versions side by side, named users, and the chargeback of licenses without a lease.
+//! The pinned requests for runs, versions side by side, named users, former machines, and the chargeback of licenses
+//! without a lease.
 
 use super::{Requests, Server};
 use fixtures::rig::{
@@ -18,6 +19,7 @@ pub(super) fn requests() -> Requests {
         sold("MODULE", 2, hard.clone()),
         sold("MAINTAINED", 1, Policy { maintenance_until: Some("2025-01-31".into()), ..Policy::default() }),
         sold("NAMED", 1, Policy { counted_by: CountedBy::User, hold_days: 30, ..hard.clone() }),
+        sold("DEVICE", 1, Policy { counted_by: CountedBy::Device, ..hard.clone() }),
         sold("HARD", 5, hard),
         sold("SOFT", 5, Policy::default()),
     ];
@@ -28,6 +30,7 @@ pub(super) fn requests() -> Requests {
     runs(&mut server, account);
     releases(&mut server);
     named_users(&mut server);
+    former_machines(&mut server);
     chargeback(&mut server, account);
     server.requests
 }
@@ -117,6 +120,16 @@ fn named_users(server: &mut Server) {
         [(desktop, "ann", 1, 1), (desktop, "ann", 0, 0), (laptop, "bob", 1, 0), (laptop, "ann", 1, 1)]
     {
         assert_eq!(server.ask(product, &[("NAMED", count)], user(name)), granted, "{name}");
+    }
+}
+
+/// Two products share the only license of a device. One gets a newer agent, and the other keeps its old hash.
+fn former_machines(server: &mut Server) {
+    let [updated, old] = [(); 2].map(|()| server.install());
+    let on = |machine: &str| Sender { machine: Some(machine.into()), ..user("ann") };
+    let renamed = Sender { former_machines: vec!["old".into()], ..on("new") };
+    for (product, sender) in [(updated, on("old")), (old, on("old")), (updated, renamed), (old, on("old"))] {
+        assert_eq!(server.ask(product, &[("DEVICE", 1)], sender), 1);
     }
 }
 
