@@ -2,6 +2,8 @@
 
 mod clock;
 mod coverage;
+#[cfg(test)]
+mod tests;
 
 pub use clock::ClockRecord;
 pub use coverage::{Coverage, Source};
