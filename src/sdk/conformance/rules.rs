@@ -1,18 +1,22 @@
 //! All rules. [`Run`] also checks each request: its form, its signature, its nonce and its number.
 
 mod addresses;
+mod available;
 mod calls;
 mod checkout;
 mod claims;
 mod desktop;
 mod environment;
 mod folder;
+mod host_name;
 mod identity;
 mod idle;
 mod inherit;
 mod jobs;
+mod license_file;
 mod lies;
 mod models;
+mod notices;
 mod outage;
 mod race;
 mod requests;
@@ -71,6 +75,10 @@ pub fn rules() -> Vec<Rule> {
         runs::RULES,
         versions::RULES,
         users::RULES,
+        license_file::RULES,
+        available::RULES,
+        notices::RULES,
+        host_name::RULES,
     ]
     .concat()
 }

@@ -3,6 +3,7 @@
 use crate::network::{Heard, Inbox, Port, Post};
 use crate::server::{JOB_TOKEN, Reply, Server, TOKEN, leaf};
 use agent::message::{JOSE_JSON, PATHS, SHA256};
+use agent::pools::POOL_QUERY_TYP;
 use agent::renewal::SeatKey;
 use anyhow::{Context, Result, bail, ensure};
 use client::http::Head;
@@ -35,6 +36,11 @@ pub(crate) struct Sent {
 }
 
 impl Sent {
+    /// Such a request has no type and no nonce.
+    pub fn is_pool_query(&self) -> bool {
+        self.header.typ.as_deref() == Some(POOL_QUERY_TYP)
+    }
+
     /// Whether it is the registration of a job that has no token for jobs.
     fn registers_run(&self) -> bool {
         let is_job = self.payload["type"] == "register" && self.payload["ephemeral"] == true;
@@ -61,6 +67,8 @@ pub(crate) struct Run {
     current: usize,
     waiting: BTreeMap<usize, Waiting>,
     driver: Vec<String>,
+    /// The program that starts the driver, if any, with its arguments.
+    wrapper: Vec<String>,
     settings: BTreeMap<&'static str, String>,
     variables: BTreeMap<&'static str, String>,
     folder: tempfile::TempDir,
@@ -129,6 +137,7 @@ impl Run {
             current: 0,
             waiting: BTreeMap::new(),
             driver: driver.into(),
+            wrapper: Vec::new(),
             settings: settings.into(),
             variables: BTreeMap::new(),
             folder,
@@ -176,6 +185,11 @@ impl Run {
             }
         }
         Ok(())
+    }
+
+    /// Makes [`Self::has_printed`] ignore what has come so far.
+    pub fn forget_printed(&mut self) {
+        self.log.retain(|line| !line.starts_with("  stderr: "));
     }
 
     pub fn note(&mut self, line: impl ToString) {
@@ -241,6 +255,12 @@ impl Run {
         self.variables.insert(name, value.into());
     }
 
+    /// Starts again, through this program.
+    pub fn wrap(&mut self, wrapper: Vec<String>) {
+        self.kill();
+        self.wrapper = wrapper;
+    }
+
     /// Stops the current process, or lets it continue.
     pub fn suspend(&mut self, stops: bool) -> Result<()> {
         self.note(if stops { "kill -STOP" } else { "kill -CONT" });
@@ -294,7 +314,8 @@ impl Run {
     }
 
     fn spawn(&mut self) -> Result<Process> {
-        let (program, args) = self.driver.split_first().context("no driver is named")?;
+        let words = [self.wrapper.as_slice(), self.driver.as_slice()].concat();
+        let (program, args) = words.split_first().context("no driver is named")?;
         let settings =
             self.settings.iter().filter(|(_, value)| !value.is_empty()).map(|(name, value)| format!("{name}={value}"));
         let mut command = Command::new(program);
@@ -313,6 +334,8 @@ impl Run {
             .env_remove(client::identity::PRIVATE_VARIABLE)
             .env_remove(client::identity::LABEL_VARIABLE)
             .env_remove(client::borrowing::BORROW_VARIABLE)
+            .env_remove(client::license_files::LICENSE_VARIABLE)
+            .env_remove(client::SUPPORT_VARIABLE)
             .env_remove("LICRAFT_PROXY")
             .env_remove("LICRAFT_NO_PROXY")
             .env("XDG_STATE_HOME", self.path("home"))
@@ -383,13 +406,17 @@ impl Run {
         let shown = ["type", "number", "counter", "licenses", "seats", "idle", "link"]
             .map(|name| payload.get(name).map(|value| format!(" {name}={value}")).unwrap_or_default());
         self.note(format!("  request:{}", shown.concat()));
-        let earlier = self.nonces.insert(payload["nonce"].to_string(), post.body.clone());
-        ensure!(earlier.as_ref().is_none_or(|body| *body == post.body), "a nonce was used again");
-        ensure!(self.seen.len() < 50, "50 requests for one command");
-        if earlier.is_none() {
-            self.seen.push(payload.clone());
+        let mut sent = Sent { header: jws.header()?, payload, post, is_repeat: false };
+        if !sent.is_pool_query() {
+            let earlier = self.nonces.insert(sent.payload["nonce"].to_string(), sent.post.body.clone());
+            ensure!(earlier.as_ref().is_none_or(|body| *body == sent.post.body), "a nonce was used again");
+            sent.is_repeat = earlier.is_some();
         }
-        Ok(Sent { header: jws.header()?, payload, post, is_repeat: earlier.is_some() })
+        ensure!(self.seen.len() < 50, "50 requests for one command");
+        if !sent.is_repeat {
+            self.seen.push(sent.payload.clone());
+        }
+        Ok(sent)
     }
 
     /// The next request, which must have this type. Other questions for the time are answered.
@@ -438,7 +465,7 @@ impl Run {
     }
 
     pub fn reply(&mut self, sent: Sent, reply: &Reply) {
-        if reply.status != 503 {
+        if reply.status != 503 && !sent.is_pool_query() {
             self.decided.insert(sent.payload["nonce"].to_string());
         }
         let delivered = [reply.http(), Vec::new()].into_iter().all(|part| sent.post.reply.send(part).is_ok());
@@ -527,6 +554,34 @@ impl Run {
         self.start(command)?;
         let line = self.finish()?;
         Ok(line.strip_prefix("ok").with_context(|| format!("{command}: the driver said {line:?}"))?.trim().into())
+    }
+
+    /// Repeats a query until its value is wanted.
+    pub fn await_value(&mut self, query: &str, is_wanted: impl Fn(&str) -> bool) -> Result<()> {
+        let deadline = Instant::now() + PATIENCE;
+        loop {
+            let value = self.value(query)?;
+            if is_wanted(&value) {
+                return Ok(());
+            }
+            ensure!(Instant::now() < deadline, "`{query}` stays {value:?}");
+            std::thread::sleep(Duration::from_millis(50));
+        }
+    }
+
+    /// The open checkout has all `texts` among its notices, and has written them to standard error.
+    pub fn tells(&mut self, texts: &[&str]) -> Result<()> {
+        let notices = self.value("notices")?;
+        ensure!(texts.iter().all(|text| notices.contains(text)), "the notices are {notices:?}, without {texts:?}");
+        self.await_printed(texts)
+    }
+
+    /// No checkout has left a directory, neither a default one nor the one that rules name.
+    pub fn has_no_directory(&self) -> Result<()> {
+        for name in ["home/licraft", "checkout"] {
+            ensure!(!self.path(name).exists(), "it has created the directory {name}");
+        }
+        Ok(())
     }
 
     pub fn register(&mut self) -> Result<()> {

@@ -114,6 +114,11 @@ impl Run {
         json!({"quantity": quantity, "start": self.day(-400), "end": self.day(end), "grace_until": self.day(stop)})
     }
 
+    /// A trial that has begun, and ends on day `end`.
+    pub fn trial_term(&self, end: i64) -> Value {
+        with(self.term(10, end, end), &json!({"trial": true}))
+    }
+
     /// The proof of [`Self::sold`], with these terms.
     pub fn proof_of(&self, terms: &[Value], policy: &Value) -> Result<Option<Proofs>> {
         self.proof(&with(self.sold(None, policy), &json!({"terms": terms})))

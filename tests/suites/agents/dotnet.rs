@@ -89,11 +89,7 @@ fn conforms_under_wine() {
     let report = sh(&format!("tests/suites/agents/with-wine {dotnet}/Tests/release/Tests.dll"));
     assert!(report.contains("Passed: 7."), "{report}");
 
-    // Windows has no `licraft agent run` to hand seats down, and another machine ID.
-    let suite = format!(
-        "'{}' agent conformance --skip inherit,checkout.wrapped,environment.seats,desktop.machine-id,disk.private",
-        program()
-    );
+    let suite = format!("'{}' agent conformance --skip {}", program(), super::systems::ONLY_LINUX);
     let report = sh(&format!("tests/suites/agents/with-wine {suite} -- {dotnet}/Driver/release/Driver.dll"));
-    assert!(report.contains("Skipped: 8."), "{report}");
+    assert!(report.contains("Skipped: 11."), "{report}");
 }

@@ -82,9 +82,23 @@ impl Driver {
     }
 }
 
+/// These two rules need namespaces, so they have their own test.
+const HOST_NAME_RULES: &str = "host-name";
+
 fn conforms(driver: &str) {
     need_sdks();
-    assert!(sh(&format!("'{}' agent conformance -- {driver}", program())).contains("Skipped: 0."));
+    let report = sh(&format!("'{}' agent conformance --skip {HOST_NAME_RULES} -- {driver}", program()));
+    assert!(report.contains("Skipped: 2."), "{report}");
+}
+
+#[test]
+fn each_agent_keeps_its_directory_under_a_new_host_name() {
+    need_sdks();
+    testkit::need_root();
+    for driver in [RUST, GO, JAVA, C, PYTHON, DOTNET] {
+        let report = sh(&format!("'{}' agent conformance --only {HOST_NAME_RULES} -- {driver}", program()));
+        assert!(report.contains("Passed: 2."), "{report}");
+    }
 }
 
 /// The rules that use each setting and each function of a binding.
@@ -93,7 +107,8 @@ const BINDING_RULES: &str = "addresses.learned,addresses.standby,basics,calls,ch
     disk.read-only,inherit.use,processes,proofs.required,proofs.root,reports.keep,seats.key,seats.reboot,\
     terms.valid-until,\
     terms.version,environment.foreign,environment.proxy,identity.private,idle.job,outage.server-wait,outage.status,\
-    return.denied,return.lease,desktop.directory,desktop.unconnected,runs";
+    return.denied,return.lease,desktop.directory,desktop.unconnected,runs,\
+    available,desktop.proxy-login,license-file,notices";
 
 /// For C, which wraps the core in Rust, and for .NET and Python, which wrap C. In CI, `rust_conforms` has the other
 /// rules.

@@ -13,8 +13,10 @@ fn go_compiles_for_windows_and_macos() {
 }
 
 /// The seven rules about a job's inherited seats. Windows has no `licraft agent run` to hand seats down, so its agents
-/// ignore `LICRAFT_SEATS`, and `behaviour.py` checks that. The eighth rule knows only Linux's machine ID.
-const ONLY_LINUX: &str = "inherit,checkout.wrapped,environment.seats,desktop.machine-id,disk.private";
+/// ignore `LICRAFT_SEATS`, and `behaviour.py` checks that. The others know only Linux's machine ID, file modes,
+/// host name and state home.
+pub(super) const ONLY_LINUX: &str =
+    "inherit,checkout.wrapped,environment.seats,desktop.machine-id,disk.private,host-name,license-file.clock";
 
 /// Builds an SDK for Windows.
 fn built(sdk: &str) -> TempDir {
@@ -29,7 +31,7 @@ fn built(sdk: &str) -> TempDir {
 fn conforms_under_wine(driver: &str) {
     let suite = format!("'{}' agent conformance --skip {ONLY_LINUX}", program());
     let report = sh(&format!("tests/suites/agents/with-wine {suite} -- wine {driver}"));
-    assert!(report.contains("Skipped: 8."), "{report}");
+    assert!(report.contains("Skipped: 11."), "{report}");
 }
 
 fn behaves_under_wine(sdk: &str, out: &TempDir, interpreter: &str) {

@@ -1,6 +1,6 @@
 //! The agents for Go, Java and Python with the oldest toolchain that their READMEs promise, and with the newest one.
 
-use super::{JAVA, need_sdks, sh};
+use super::{HOST_NAME_RULES, JAVA, need_sdks, sh};
 use testkit::{program, tools};
 
 /// Builds into `$OUT` with a package of conda-forge, and gives `driver` to the conformance run.
@@ -10,9 +10,10 @@ fn conforms_with(package: &str, build: &str, driver: &str) {
     let with = |script: &str| sh(&format!("unset GOROOT; TOOL='{tool}' OUT='{out}'; PATH=$TOOL/bin:$PATH; {script}"));
     with(build);
     // These depend most on the standard library.
-    let only = if testkit::all() { "" } else { "--only basics,answers,tls,proofs,proxy,calls" };
+    let some = "--only basics,answers,tls,proofs,proxy,calls,license-file.places";
+    let only = if testkit::all() { format!("--skip {HOST_NAME_RULES}") } else { some.into() };
     let said = with(&format!("'{}' agent conformance {only} -- {driver}", program()));
-    assert!(said.contains(if only.is_empty() { "Skipped: 0." } else { "ok     proofs." }), "{said}");
+    assert!(said.contains(if testkit::all() { "Skipped: 2." } else { "ok     proofs." }), "{said}");
 }
 
 fn go(version: &str) {

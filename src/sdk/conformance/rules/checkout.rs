@@ -50,6 +50,13 @@ pub(super) fn connect_by_environment(run: &mut Run, token: &str) {
     run.set_variable(ConnectionString::VARIABLE, &text);
 }
 
+/// The product has no connection string, and knows no server.
+pub(super) fn disconnect(run: &mut Run) -> Result<()> {
+    connect_by_environment(run, TOKEN);
+    run.set_variable(ConnectionString::VARIABLE, "");
+    run.reinstall()
+}
+
 /// The start of a command for a checkout with its own directory.
 pub(super) fn with_directory(run: &Run) -> String {
     format!("checkout {}", run.path("checkout").display())
@@ -147,7 +154,7 @@ fn denied(run: &mut Run) -> Result<()> {
 }
 
 /// Starts `checkout` for BASE, and returns its request for the license.
-fn request_of(run: &mut Run, checkout: &str) -> Result<Sent> {
+pub(super) fn request_of(run: &mut Run, checkout: &str) -> Result<Sent> {
     run.start(&format!("{checkout} 0 BASE=1"))?;
     loop {
         let sent = run.next()?.map_err(|line| anyhow!("expected a request for the license, not {line:?}"))?;

@@ -1,14 +1,16 @@
 //! A product on somebody's desk: its default directory, its machine, the company's proxy, and its messages.
 
-use super::checkout::{connect_by_environment, with_directory};
+use super::checkout::{connect_by_environment, disconnect, with_directory};
 use super::outage::intercept;
 use super::rule;
-use crate::network::WINDOWS_LOGIN;
+use crate::network::{WINDOWS_LOGIN, WRONG_LOGIN};
 use crate::run::HOSTS;
 use crate::server::{JOB_TOKEN, Server, TOKEN};
 use crate::{Rule, Run};
 use agent::ConnectionString;
 use anyhow::{Result, ensure};
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use pki::ca::fingerprint;
 use serde_json::{Value, json};
 
@@ -17,6 +19,7 @@ pub(super) const RULES: &[Rule] = &[
     rule("desktop.machine", machine, "Products without their own `sn` send the same `machine`, for each vendor."),
     rule("desktop.machine-id", machine_id, "On Linux, all SDKs compute the same `machine`."),
     rule("desktop.proxy", proxy, "HTTPS_PROXY leads to a public server that the direct way does not reach."),
+    rule("desktop.proxy-login", proxy_login, "A proxy's login can have a domain, and an error names a wrong password."),
     rule("desktop.private", private, "A private address, or one in NO_PROXY, never goes to HTTPS_PROXY."),
     rule("desktop.inspection", inspection, "An error names the issuer behind TLS inspection, and a proxy's NTLM."),
     rule("desktop.denial", denial, "A denial says in plain words what has happened, and whom to ask."),
@@ -90,14 +93,22 @@ fn machine(run: &mut Run) -> Result<()> {
     Ok(())
 }
 
+/// The `machine` of a host with this ID and name.
+pub(super) fn machine_hash(run: &Run, id: &str, host: &str) -> String {
+    let vendor = hex::encode(pki::sha256(run.server.root.cert_der()));
+    let text = format!("licraft machine\n{vendor}\n{id}\n{host}").to_ascii_lowercase();
+    hex::encode(&pki::sha256(text.as_bytes())[..16])
+}
+
 fn machine_id(run: &mut Run) -> Result<()> {
     let read = |path: &str| std::fs::read_to_string(path).ok();
     let id = read("/etc/machine-id").or_else(|| read("/var/lib/dbus/machine-id")).unwrap_or_default();
     let id = if hex::decode(id.trim()).is_ok() { id.trim() } else { "" };
-    let host = read("/proc/sys/kernel/hostname").unwrap_or_default();
-    let vendor = hex::encode(pki::sha256(run.server.root.cert_der()));
-    let text = format!("licraft machine\n{vendor}\n{id}\n{}", host.trim()).to_ascii_lowercase();
-    let expected = hex::encode(&pki::sha256(text.as_bytes())[..16]);
+    let is_name = |line: &str| !line.starts_with('#') && !["", "localhost", "localhost.localdomain"].contains(&line);
+    let has_static_name = read("/etc/hostname").is_some_and(|file| file.lines().map(str::trim).any(is_name));
+    let has_lasting_id = !id.is_empty() && !std::path::Path::new("/run/machine-id").exists();
+    let host = if has_static_name || !has_lasting_id { read("/proc/sys/kernel/hostname") } else { None };
+    let expected = machine_hash(run, id, host.unwrap_or_default().trim());
     connect_by_environment(run, TOKEN);
     let sent = sent_machine(run, "ann")?;
     ensure!(sent == expected, "it sends {sent}, and not {expected}");
@@ -127,6 +138,22 @@ fn error(run: &mut Run, code: &str) -> Result<String> {
     ensure!(line.starts_with(&format!("error {code} ")), "expected {code}, but it ends with {line:?}");
     ensure!(run.seen.is_empty(), "the agent has sent a request");
     Ok(line)
+}
+
+fn proxy_login(run: &mut Run) -> Result<()> {
+    let proxy = run.ports[1].address;
+    run.set("proxy", &format!("http://{WRONG_LOGIN}@{proxy}"));
+    let line = error(run, "untrusted")?;
+    let names_cause = ["proxy", "password", "wrong"].iter().all(|word| line.contains(word));
+    ensure!(names_cause && !line.contains(WRONG_LOGIN), "the error is {line:?}");
+
+    run.set("proxy", "");
+    run.set_variable("LICRAFT_PROXY", &format!(r"http://CORP\ann:p%40ss@{proxy}"));
+    run.register()?;
+    let expected = format!("Basic {}", STANDARD.encode(r"CORP\ann:p@ss"));
+    let login = run.connects.last().map(|head| head.header("proxy-authorization"));
+    ensure!(login.is_some_and(|login| login == expected), r"expected the name CORP\ann and the password p@ss");
+    Ok(())
 }
 
 fn private(run: &mut Run) -> Result<()> {
@@ -172,9 +199,7 @@ fn denial(run: &mut Run) -> Result<()> {
 }
 
 fn unconnected(run: &mut Run) -> Result<()> {
-    connect_by_environment(run, TOKEN);
-    run.set_variable(ConnectionString::VARIABLE, "");
-    run.reinstall()?;
+    disconnect(run)?;
     for command in [format!("{} 0 SEAT=1", with_directory(run)), "checkout - 0 SEAT=1".into(), "register".into()] {
         run.fails(&command, "invalid")?;
         run.says("needs-connection", "true")?;

@@ -60,6 +60,13 @@ fn is_release(request: &Value) -> bool {
     request["licenses"] == json!([])
 }
 
+/// The driver's own agent takes one of the seats that the checkout has lost.
+fn take_freed_seat(run: &mut Run) -> Result<()> {
+    run.ok("request SEAT=1")?;
+    ensure!(run.server.in_use("SEAT") == 1, "the server counts {} seats, not 1", run.server.in_use("SEAT"));
+    Ok(())
+}
+
 fn job(run: &mut Run) -> Result<()> {
     connect_by_environment(run, JOB_TOKEN);
     run.register()?;
@@ -72,8 +79,7 @@ fn job(run: &mut Run) -> Result<()> {
     run.says("held", "false")?;
     run.says("reclaimed", "true")?;
     run.serve(release)?;
-    run.ok("request SEAT=1")?;
-    run.both_have("SEAT", 1)?;
+    take_freed_seat(run)?;
 
     run.fails("ensure", "not-enough-licenses")?;
     if !run.seen.iter().any(is_release) {
@@ -145,8 +151,7 @@ fn freed(run: &mut Run) -> Result<()> {
     run.serve(release)?;
     run.says("held", "false")?;
     run.says("reclaimed", "false")?;
-    run.ok("request SEAT=1")?;
-    run.both_have("SEAT", 1)?;
+    take_freed_seat(run)?;
 
     let request = run.sends("ensure", "authorize")?;
     ensure!(run.serve(request)?["place"] == 1, "it does not wait in the queue");
