@@ -129,7 +129,8 @@ pub use pools::{
     UsageDay, UsageHistory, UsageTotal, Withdrawn,
 };
 pub use previews::{
-    AffectedProduct, Allowance, EntitlementChange, Explanation, Finding, Hindrance, IdleSeat, Inquiry, RulePreview,
+    AffectedProduct, Allowance, Applicant, EntitlementChange, Explanation, Finding, Hindrance, IdleSeat, Inquiry,
+    LicenseAvailability, RulePreview,
 };
 pub use privacy::{ERASED_PER_COMMAND, NAME_RETENTION_DAYS, NameSweep, PastKey, PastTable, Trace, UserTraces};
 pub use products::{

@@ -32,7 +32,7 @@ use pki::{equal_secrets, random};
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use tokio::sync::Semaphore;
+use tokio::sync::{Mutex, Semaphore};
 
 /// How long a request waits at a standby for the end of a failover. Agents wait 2 s for a response.
 const FAILOVER_HOLD: Duration = Duration::from_millis(1_200);
@@ -46,6 +46,8 @@ pub(super) struct Service {
     pub(super) limiter: Limiter,
     /// Apart from `limiter`, so that polling does not keep the products of a host from registering.
     pub(super) pool_queries: Limiter,
+    /// Held while a summary of the pools is computed, so that summaries never take more than one thread.
+    pub(super) summaries: Mutex<()>,
     pub(super) registrations: Semaphore,
     pub(super) in_flight: InFlight,
     pub(super) leases: Arc<Leases>,
@@ -78,6 +80,7 @@ impl Service {
             leases,
             limiter: Limiter::default(),
             pool_queries: Limiter::default(),
+            summaries: Mutex::new(()),
             registrations,
             in_flight: InFlight::default(),
             lists: RevocationLists::default(),
@@ -104,7 +107,8 @@ impl Service {
             return self.renew_seats(&jws, &header, source, arrival, closing).await;
         }
         if header.typ.as_deref() == Some(POOL_QUERY_TYP) && self.upload.is_none() {
-            return self.pools(&Envelope::of_any_type(jws, header).map_err(|p| self.charge(source, p))?, source);
+            let envelope = Envelope::of_any_type(jws, header).map_err(|p| self.charge(source, p))?;
+            return self.pools(&envelope, source).await;
         }
         let envelope = Envelope::read(jws, header).map_err(|p| self.charge(source, p))?;
         match envelope.header.kid.as_deref() {

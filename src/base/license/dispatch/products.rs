@@ -7,7 +7,7 @@ use crate::state::{Apply, Done, Outcome};
 
 impl Apply<'_> {
     /// Checks what a product says about itself, and keeps it for the effects. `host` is that of `sender`, or `None`.
-    pub(super) fn take_sender(
+    pub fn take_sender(
         &mut self,
         id: InstanceId,
         number: u64,

@@ -3,12 +3,14 @@
 //! Copies are cheap.
 
 mod allowance;
+mod availability;
 mod deletion;
 mod explain;
 mod impact;
 mod reclaim;
 
 pub use allowance::Allowance;
+pub use availability::{Applicant, LicenseAvailability};
 pub use deletion::{Finding, Hindrance};
 pub use explain::{Explanation, Inquiry};
 pub use impact::{AffectedProduct, RulePreview};
