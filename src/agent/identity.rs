@@ -123,7 +123,7 @@ impl Record {
         if self.job.is_none() && (self.has_own_sn || !looks_generated) {
             return None;
         }
-        let vendor = self.trust.root_fingerprint()?.replace(':', "");
+        let vendor = self.trust.root_hash()?;
         let text = format!("licraft machine\n{vendor}\n{machine}");
         Some(hex::encode(&crypto::sha256(text.to_ascii_lowercase().as_bytes())[..16]))
     }

@@ -38,6 +38,8 @@ pub struct PoolQuery {
     pub release_date: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub machine: Option<String>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub former_machines: Vec<String>,
 }
 
 /// What a query asks for.
@@ -162,6 +164,7 @@ impl Core {
                 query.summary = true;
                 (query.software_version, query.release_date) = self.record.own_release.clone();
                 query.machine = self.record.machine();
+                query.former_machines = self.record.former_machines();
             }
         }
         let invalid = |error| AgentError::invalid("the query", error);

@@ -138,6 +138,11 @@ impl Trust {
         Some(fingerprint(&decode(self.root.as_deref()?).ok()?))
     }
 
+    /// The SHA-256 of the root in hexadecimal digits. A fingerprint gives it even before the first response.
+    pub(super) fn root_hash(&self) -> Option<String> {
+        self.fingerprint.clone().or_else(|| Some(self.root_fingerprint()?.replace(':', "")))
+    }
+
     /// The thumbprint of the known signer. The request contains it, so that the server can leave out the chain.
     pub(super) fn signer(&self) -> Option<String> {
         self.checked
