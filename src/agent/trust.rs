@@ -238,7 +238,11 @@ impl Trust {
         let other = self.fingerprint.as_ref().is_some_and(|pinned| *pinned != hex::encode(sha256(last)));
         let issuer = issuer(signer, &chain[1..], std::slice::from_ref(&root), time, Use::DocumentSigner);
         if other && (self.root.is_none() || self.chain.is_empty() && issuer.is_err()) {
-            return Err(AgentError::Mismatch(format!("its vendor root is {}, not the trusted one", fingerprint(last))));
+            return Err(AgentError::Mismatch(format!(
+                "its vendor root is {}, not the trusted one; check the product's root, or use a connection string of \
+                 its vendor",
+                fingerprint(last)
+            )));
         }
         let names = issuer.map_err(untrusted)?.map_or(Ok(Vec::new()), |issuer| uris(&issuer))?;
         let account = names.into_iter().find(|name| name.starts_with(ACCOUNT_URI));

@@ -2,7 +2,7 @@
 
 use crate::folder::Folder;
 use crate::{now, support, system};
-use agent::license_file::{self, ClockRecord, Coverage, MAX_FILE, Source};
+use agent::license_file::{self, Block, ClockRecord, Coverage, MAX_FILE, Source};
 use agent::{AgentError, Now, RootPin, Setup};
 use std::path::{Path, PathBuf};
 
@@ -42,16 +42,10 @@ impl LicenseFiles {
     /// With `reads_standard_directory`, also the files of the whole machine.
     #[must_use]
     pub fn read_for(setup: &Setup, reads_standard_directory: bool) -> Self {
-        let variable = std::env::var_os(LICENSE_VARIABLE).unwrap_or_default();
-        let mut places = Vec::from_iter(std::env::split_paths(&variable).filter(|path| !path.as_os_str().is_empty()));
-        if reads_standard_directory {
-            places.extend(system::license_directory());
-        }
         let mut files = Self {
             coverage: Coverage::new(setup, machine_code().ok()),
             root: setup.settings.root.as_ref().and_then(RootPin::fingerprint),
-            // The product may change its working directory.
-            places: places.into_iter().map(|path| std::path::absolute(&path).unwrap_or(path)).collect(),
+            places: places(reads_standard_directory),
             read_at: 0,
         };
         files.read();
@@ -103,8 +97,7 @@ impl LicenseFiles {
                 Ok(block) if self.root.is_some_and(|root| root != block.root) => self.coverage.foreign = Some(path.clone()),
                 Ok(block) if self.coverage.sources.iter().any(|known| known.block.id == block.id) => {}
                 Ok(block) => {
-                    let stored = clock_directory().and_then(|directory| directory.published(&block.id).ok()?);
-                    let clock = stored.unwrap_or_else(|| ClockRecord::new(&block, now));
+                    let clock = stored_clock(&block, now);
                     self.coverage.sources.push(Source { path: path.clone(), block, clock });
                 }
             }
@@ -133,6 +126,23 @@ impl LicenseFiles {
     }
 }
 
+/// The files and directories in which to look.
+pub(super) fn places(with_standard_directory: bool) -> Vec<PathBuf> {
+    let variable = std::env::var_os(LICENSE_VARIABLE).unwrap_or_default();
+    let mut places = Vec::from_iter(std::env::split_paths(&variable).filter(|path| !path.as_os_str().is_empty()));
+    if with_standard_directory {
+        places.extend(system::license_directory());
+    }
+    // The product may change its working directory.
+    places.into_iter().map(|path| std::path::absolute(&path).unwrap_or(path)).collect()
+}
+
+/// A record that cannot be read is like a new one.
+pub(super) fn stored_clock(block: &Block, now: Now) -> ClockRecord {
+    let stored = clock_directory().and_then(|directory| directory.published(&block.id).ok()?);
+    stored.unwrap_or_else(|| ClockRecord::new(block, now))
+}
+
 fn clock_directory() -> Option<Folder> {
     Some(Folder { path: system::state_home()?.join("licraft").join("license-clocks") })
 }
@@ -142,7 +152,7 @@ fn save_clock(id: &str, clock: &ClockRecord) -> Result<(), String> {
 }
 
 /// The file itself, or the license files in a directory. Notepad adds `.txt` to a name.
-fn files_at(place: &Path) -> std::io::Result<Vec<PathBuf>> {
+pub(super) fn files_at(place: &Path) -> std::io::Result<Vec<PathBuf>> {
     if !place.is_dir() {
         return Ok(vec![place.into()]);
     }

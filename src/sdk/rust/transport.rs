@@ -215,7 +215,9 @@ impl Transport {
             ExpiredContext { time, not_after: limit } | NotValidYetContext { time, not_before: limit } => {
                 (Failure::Dates, crypto::chain::outside_validity(*time, *limit))
             }
-            NotValidForName | NotValidForNameContext { .. } => (Failure::Mismatch, error.to_string()),
+            NotValidForName | NotValidForNameContext { .. } => {
+                (Failure::Mismatch, format!("{error}; use the server's current connection string"))
+            }
             _ => {
                 let why = format!(
                     "its certificate was issued by \"{}\", and not by the CA in the connection string. Log in if this \
