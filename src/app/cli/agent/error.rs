@@ -7,13 +7,9 @@ impl From<AgentError> for CliError {
     fn from(error: AgentError) -> Self {
         let hint = match &error {
             AgentError::Unreachable { .. } => {
-                "the last authorization stays valid; check the server, then repeat the command"
+                "the last authorization stays valid; remove the cause, then repeat the command"
             }
             AgentError::Untrusted(_) => "check --root or --root-fingerprint",
-            AgentError::Mismatch(_) => {
-                "check --url, --ca, --root and --proxy or LICRAFT_PROXY; `licraft token create` prints the first two, \
-                 and a new connection string"
-            }
             AgentError::Incomplete { .. } => "`licraft token create` prints the values for --url and --ca",
             AgentError::NotRegistered => "`licraft agent register`",
             AgentError::Refused { code, .. }
@@ -27,6 +23,7 @@ impl From<AgentError> for CliError {
                 "the default serial number comes from /etc/machine-id, which clones of a VM template share. If this \
                  is another machine, keep that instance, and register with `licraft agent register --sn NEW_NAME`"
             }
+            // The reason of a mismatch names its setting, and a general hint would blame the others.
             _ => "",
         };
         let failure = Self::failed("the license request failed").because(error.to_string()).hint(hint);

@@ -46,7 +46,8 @@ pub(super) async fn register(mut args: RegisterArgs) -> Result<Agent, CliError> 
     let token = input::typed::token(&token);
     let token_fits_root = token_mark(&token).zip(root_vendor.as_deref()).map(|(token, root)| token == root);
     if token_fits_root == Some(false) {
-        return Err(AgentError::Mismatch("the token and the vendor root belong to different vendors".into()).into());
+        let mismatch = AgentError::Mismatch("the token and the vendor root belong to different vendors".into());
+        return Err(CliError::from(mismatch).hint("check --root or --root-fingerprint, and the token"));
     }
     let change = root_change(&args.connection, &setup)?;
     let ends_registration = change.as_ref().is_some_and(|change| change.ends_registration);
