@@ -26,9 +26,13 @@ pub mod http;
 mod https;
 #[doc(hidden)]
 pub mod identity;
+#[doc(hidden)]
+pub mod inspection;
 mod interrupt;
 #[doc(hidden)]
 pub mod license_files;
+#[doc(hidden)]
+pub mod license_listing;
 mod nesting;
 mod opened;
 mod opening;

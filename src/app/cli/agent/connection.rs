@@ -7,7 +7,7 @@ use client::environment::vendor_mark;
 use client::identity::Privacy;
 use client::root_change::RootChange;
 use client::{Agent, AgentError, Client, DeviceMember, Product, RootPin, RunSetup, SHA256, Settings, Setup};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use url::Url;
 
 /// The state directory, and the options that replace stored values.
@@ -59,7 +59,7 @@ pub(super) struct Connection {
     pub release_date: Option<String>,
     /// HTTP proxy, e.g. http://proxy.example:3128. Saved for later calls. Default: the environment variable
     /// LICRAFT_PROXY, except for the hosts, domains and subnets in LICRAFT_NO_PROXY.
-    #[arg(long, value_name = "URL", help_heading = "Advanced")]
+    #[arg(long, value_name = "URL", value_parser = proxy_url, help_heading = "Advanced")]
     pub proxy: Option<Url>,
     /// Send neither the host name nor the login name. Saved for later calls; `--private=false` reverts it.
     #[arg(long, num_args = 0..=1, require_equals = true, default_missing_value = "true", value_name = "BOOL", help_heading = "Advanced")]
@@ -119,12 +119,16 @@ pub(super) fn registered_with_another_root() -> CliError {
         .hint("give each vendor's product its own --dir; to replace this product, run `licraft agent register --force`")
 }
 
+pub(super) fn no_state(dir: &Path) -> CliError {
+    CliError::failed(format!("{} contains no licensing data", dir.display()))
+        .hint("register first: `licraft agent register --dir …`")
+}
+
 pub(super) fn open_with(connection: &Connection, setup: Setup) -> Result<Agent, CliError> {
     let dir = directory::resolve(&connection.dir);
     let exists = if connection.run.licenses.is_empty() { Client::exists(&dir) } else { client::has_state(&dir) };
     if setup.product.is_none() && !exists {
-        let what = format!("{} contains no licensing data", dir.display());
-        return Err(CliError::failed(what).hint("register first: `licraft agent register --dir …`"));
+        return Err(no_state(&dir));
     }
     // Opening would store the string's server, and the licenses would still be those of the product's own vendor.
     if let Some(offered) = setup.connection.as_ref().and_then(|string| token_mark(&string.token))
@@ -180,6 +184,11 @@ pub(super) fn root_pin(args: &RootArgs) -> Result<Option<RootPin>, CliError> {
     Ok(Some(RootPin::Certificate(files::read(file, input::pem::MAX_FILE, pki::bundle::root)?)))
 }
 
+/// As in curl, the backslash of `CORP\ann` belongs to the login. [`Url`] would take it for a slash.
+fn proxy_url(text: &str) -> Result<Url, url::ParseError> {
+    text.replace('\\', "%5C").parse()
+}
+
 /// Fingerprints, or the name of a file. The result is in the form that every agent reads.
 fn authority(given: &str) -> Result<String, CliError> {
     match input::typed::fingerprints(given) {
@@ -190,6 +199,6 @@ fn authority(given: &str) -> Result<String, CliError> {
     }
 }
 
-pub(super) fn read_pem(file: impl AsRef<std::path::Path>) -> Result<String, CliError> {
+pub(super) fn read_pem(file: impl AsRef<Path>) -> Result<String, CliError> {
     Ok(pki::ca::certificates_pem(files::certificates(file.as_ref())?.iter().map(Vec::as_slice)))
 }

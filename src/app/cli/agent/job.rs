@@ -1,6 +1,7 @@
 //! `licraft agent run -- COMMAND`: holds licenses while a program runs. Standard output belongs to the program.
 
 mod borrowing;
+mod files;
 mod inheritance;
 mod privacy;
 mod seats;
@@ -70,6 +71,9 @@ pub(super) struct Args {
     /// For a registered product that the server no longer knows.
     #[arg(skip)]
     spare_token: Option<String>,
+    /// Why the license files leave one of `licenses` to the server.
+    #[arg(skip)]
+    file_denial: Option<AgentError>,
     /// The program and its arguments.
     #[arg(last = true, requires = "licenses")]
     pub command: Vec<OsString>,
@@ -93,23 +97,24 @@ pub(super) fn run(mut args: Args) -> Result<ExitCode, CliError> {
     if let Some(LicenseCount { tag, .. }) = args.licenses.iter().find(|wanted| wanted.count == 0) {
         return Err(CliError::usage(format!("the count of {tag} is 0; ask for at least 1")));
     }
+    // Standard input can be read only once.
+    args.connection.given_string()?;
+    let mut files = args.take_from_files()?;
+    if args.licenses.is_empty() {
+        return Ok(args.exec(None));
+    }
     // `None` for a registered product.
-    args.token = args.connection.stateless_token(args.token.take(), |connection| connection.ephemeral)?;
+    let token = args.connection.stateless_token(args.token.take(), |connection| connection.ephemeral);
+    args.token = token.inspect_err(|_| args.tell_file_denial())?;
     args.connection.enforces = !args.no_enforce;
     if let Some(seats) = args.supervised_seats()? {
-        let error = std::process::Command::new(&args.command[0])
-            .args(&args.command[1..])
-            .env_remove("LICRAFT_TOKEN")
-            .env(client::SEATS_VARIABLE, seats)
-            .envs(args.connection_variables())
-            .envs(args.privacy_variable())
-            .exec();
-        return Ok(args.did_not_start(&error).into());
+        return Ok(args.exec(Some(seats)));
     }
     if args.token.is_none() && args.heir()?.is_none() {
         args.first_use = FirstUse::find(&mut args.connection)?;
         args.spare_token = args.connection.spare_token()?;
         args.connection.warn_of_other_server();
+        args.require_server(&mut files)?;
     }
     args.connection.run.licenses.clone_from(&args.licenses);
     args.connection.run.must_remember_server = args.connection.connection_string.is_some();
@@ -126,7 +131,23 @@ pub(super) fn run(mut args: Args) -> Result<ExitCode, CliError> {
     result.map(|()| ExitCode::SUCCESS)
 }
 
+fn job_product() -> Product {
+    Product { product_type: "Job".into(), ..Product::new("licraft-agent", "1.0") }
+}
+
 impl Args {
+    /// Becomes the command, which has no seats of its own to keep. `seats` are those of outer jobs.
+    fn exec(&self, seats: Option<OsString>) -> ExitCode {
+        let error = std::process::Command::new(&self.command[0])
+            .args(&self.command[1..])
+            .env_remove("LICRAFT_TOKEN")
+            .envs(seats.map(|seats| (client::SEATS_VARIABLE, seats)))
+            .envs(self.connection_variables())
+            .envs(self.privacy_variable())
+            .exec();
+        self.did_not_start(&error).into()
+    }
+
     fn agent(&self) -> Result<Agent, CliError> {
         if let Some(heir) = self.heir()? {
             return Ok(heir);
@@ -154,8 +175,7 @@ impl Args {
     }
 
     fn open_job(&self) -> Result<Client, CliError> {
-        let product = Product { product_type: "Job".into(), ..Product::new("licraft-agent", "1.0") };
-        let mut setup = setup(&self.connection, Some(product))?;
+        let mut setup = setup(&self.connection, Some(job_product()))?;
         setup.local.token = self.token.as_deref().map(input::typed::token);
         Ok(Client::open_job(setup)?)
     }
@@ -193,8 +213,11 @@ impl Args {
     /// The life of the keeper, from the registration to the return of the seats.
     async fn keep(&self, links: Links) -> Result<(), CliError> {
         let mut caller = Caller::new(links).context("connecting the processes of the job")?;
-        let agent = self.agent()?;
+        let agent = self.agent().inspect_err(|_| self.tell_file_denial())?;
         let outcome = self.run_with_seats(&mut caller, &agent).await;
+        if matches!(outcome, Ok(Err(_))) {
+            self.tell_file_denial();
+        }
         let is_outage = matches!(outcome, Ok(Err(NoSeats::Outage(_))));
         let is_expired = matches!(outcome, Ok(Err(NoSeats::Expired(_))));
         let status = agent.status();
@@ -245,7 +268,7 @@ impl Args {
 
     async fn supervise(&self, caller: &mut Caller, agent: &Agent, outer_jobs: usize) -> io::Result<Exit> {
         let warn = |error| say(format!("a product with its own agent cannot use the seats of this job: {error}"));
-        agent.grace_notices(&self.licenses).into_iter().for_each(say);
+        agent.client().notices(&self.licenses).into_iter().for_each(say);
         let seat_file = SeatFile::create(agent, self.release_on_exit).map_err(warn).ok();
         let seats = seat_file.as_ref().map(|file| (client::SEATS_VARIABLE.to_owned(), file.variable.clone()));
         let variables: Vec<_> =

@@ -7,6 +7,7 @@ mod first_use;
 mod identity;
 mod job;
 mod load;
+mod overview;
 mod pools;
 mod program;
 mod register;
@@ -51,7 +52,7 @@ enum Command {
     ///
     /// Holds the licenses while COMMAND runs, forwards signals to it, and returns its exit code. The exit code is 75
     /// if no seat was granted or the seat was lost. A product that is not registered first registers with its
-    /// connection string.
+    /// connection string. Licenses that a license file covers need no server.
     Run(Box<job::Args>),
     /// Register this product with a connection string or a token.
     #[command(after_help = "Examples:
@@ -66,8 +67,14 @@ enum Command {
   licraft agent request --license BASE=1 --borrow 30")]
     Request(RequestArgs),
     /// Show the last known status without contacting the server.
-    #[command(after_help = "Examples:\n  licraft agent status --dir /var/lib/product")]
+    ///
+    /// Also shows the machine code and the license files. Without --dir, it also finds the state directories of your
+    /// products that have an SDK, and never changes them.
+    #[command(after_help = "Examples:\n  licraft agent status\n  licraft agent status --dir /var/lib/product")]
     Status(Connection),
+    /// Print the code of this machine, for which a vendor issues a license file.
+    #[command(after_help = "Examples:\n  licraft agent machine-code")]
+    MachineCode,
     /// Show the free seats, their holders and the queue of this virtual account.
     Seats(Box<pools::Args>),
     /// Renew the authorization, or the ID certificate.
@@ -236,7 +243,8 @@ async fn dispatch(command: Command, format: Format) -> Result<ExitCode, CliError
             }
             agent
         }
-        Command::Status(connection) => open(&connection, None)?,
+        Command::Status(connection) => return overview::status(connection, format),
+        Command::MachineCode => return overview::machine_code(format),
         Command::Renew(args) => {
             let mut agent = open(&args.connection, None)?;
             let before = agent.status();

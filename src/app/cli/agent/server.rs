@@ -20,7 +20,7 @@ pub(super) struct Choice {
 
 impl Connection {
     /// The value of `--connection`. Standard input is read only once.
-    fn given_string(&mut self) -> Result<Option<ConnectionString>, CliError> {
+    pub(super) fn given_string(&mut self) -> Result<Option<ConnectionString>, CliError> {
         self.connection_string = self.connection_string.take().map(secret).transpose()?;
         Ok(self.connection_string.as_deref().map(str::parse).transpose()?)
     }

@@ -30,7 +30,10 @@ impl Args {
             Ok(()) => Agent::borrow(&mut agent.clone(), self.wanted(agent.status()), days).await,
             Err(error) => Err(error),
         };
-        notices(result, &agent.status(), &self.licenses).into_iter().for_each(say);
+        // The date of a borrowed license is a notice at every start.
+        let lasting = agent.client().notices(&self.licenses);
+        let news = notices(result, &agent.status(), &self.licenses);
+        news.iter().filter(|notice| !lasting.contains(notice)).for_each(say);
         Ok(())
     }
 
