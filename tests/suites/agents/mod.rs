@@ -4,8 +4,10 @@ mod defaults;
 mod dotnet;
 mod environment;
 mod folders;
+mod host_names;
 mod installs;
 mod laptop;
+mod machine;
 mod nested;
 mod orders;
 mod pins;
@@ -13,6 +15,7 @@ mod releases;
 mod runs;
 mod systems;
 mod toolchains;
+mod vendor_life;
 mod waits;
 mod wrapped;
 
