@@ -1,6 +1,7 @@
 //! The book of one virtual account. Only this file can change its orders.
 
 use crate::catalog::{Licenses, Rule};
+use crate::files::LicenseFile;
 use crate::line::{Cut, Edit, Extension, OrderLine};
 use crate::order::{OrderEvent, OrderRecord};
 use crate::subscription::{BillingPeriod, ItemState, StateRank};
@@ -112,6 +113,17 @@ impl Book {
         (0..self.orders[order].lines.len()).map(|line| LineId { order, line }).collect()
     }
 
+    /// The [`OrderLine::item`] of each item of the subscription with this first order.
+    pub(crate) fn item_keys(&self, first: usize) -> BTreeSet<(&str, u64)> {
+        self.orders[first].lines.iter().map(OrderLine::item).collect()
+    }
+
+    /// All lines of the subscription with this first order.
+    pub(crate) fn subscription_lines(&self, first: usize) -> Vec<&OrderLine> {
+        let items = self.item_keys(first);
+        self.all_lines().map(|(_, line)| line).filter(|line| items.contains(&line.item())).collect()
+    }
+
     /// The line with which the item of this line began.
     pub(crate) fn item_of(&self, id: LineId) -> LineId {
         self.series(self.line(id)).next().map_or(id, |(item, _)| item)
@@ -215,6 +227,7 @@ impl Book {
             is_conversion: false,
             newest_state: None,
             billing_period: None,
+            files: Vec::new(),
         });
         self.orders.len() - 1
     }
@@ -292,6 +305,12 @@ impl Book {
             order.history.push(context.event(format!("billed {}", period.name())));
         }
         is_new
+    }
+
+    /// Replaces the license files of a subscription, and writes `what` into its history.
+    pub(crate) fn set_files(&mut self, first: usize, files: Vec<LicenseFile>, what: String, context: &Context) {
+        self.orders[first].files = files;
+        self.orders[first].history.push(context.event(what));
     }
 
     pub(crate) fn mark_as_conversion(&mut self, order: usize) {

@@ -53,6 +53,7 @@
 //! - `holdings` computes terms, policies and grace periods from the lines.
 //! - `subscription` turns each request into the state that it wants for an item, and `subscription/decide.rs` chooses
 //!   the edits that lead there. `sell` has the requests, and starts subscriptions.
+//! - `files` divides a subscription between its license files and the customer's server.
 //! - `show` makes the responses.
 //!
 //! This crate does no I/O and reads no clock. A refused request can leave its book half changed, so the caller works on
@@ -77,6 +78,7 @@ mod check;
 
 mod holdings;
 
+mod files;
 mod sell;
 mod subscription;
 
@@ -90,8 +92,11 @@ pub use catalog::{
     attribute_warnings, bare, requires_release_date, rules_in_words, set_release_date_required,
 };
 pub use day::Day;
+pub use files::{
+    FileAction, FileChange, FileItem, FileLicense, FileRow, FileState, IssueFile, LicenseFile, ReplaceFile,
+};
 pub use fingerprint::fingerprint;
-pub use holdings::{ROOM, Unrenewed, to_json};
+pub use holdings::{ROOM, Span, Unrenewed, to_json};
 pub use length::Length;
 pub use line::{End, Expiry, OrderLine, TermKind};
 pub use order::{OrderEvent, OrderRecord};

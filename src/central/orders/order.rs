@@ -1,5 +1,6 @@
 //! An order as it is stored.
 
+use crate::files::LicenseFile;
 use crate::line::{OrderLine, TermKind};
 use crate::subscription::{BillingPeriod, ItemState, StateRank};
 use license::Millis;
@@ -35,6 +36,9 @@ pub struct OrderRecord {
     /// Only in the first order of a subscription. `None`: it was never stated.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub billing_period: Option<BillingPeriod>,
+    /// Only in the first order of a subscription. Of those that are held, the first one is served first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub files: Vec<LicenseFile>,
 }
 
 /// Who did what with an order.

@@ -4,6 +4,7 @@
 
 #![allow(clippy::unwrap_used)] // A test that panics has failed, as it should.
 
+mod files;
 mod requests;
 
 use documents::LicenseTerms;

@@ -206,10 +206,23 @@ impl Book {
                 limits.extend(keys.into_iter().map(|key| (key, own.clone())));
             }
         }
+        let handovers = self.handovers();
         let ends = licenses.iter().filter_map(|license| {
             let has_default_grace = license.policy.grace_days.is_none();
             let ends = license.terms.iter().filter_map(|term| {
-                limits.get(&(license.tag.as_str(), term.series))?.end(term.series, Millis(term.end?), has_default_grace)
+                let series = term.series;
+                let end = Millis(term.end?);
+                // What has passed to a license file has no grace period on the server.
+                if end.0 == term.start + 1 && handovers.contains(&(license.tag.as_str(), term.start)) {
+                    return Some(TermEnd {
+                        series,
+                        end,
+                        grace_until: Some(end),
+                        is_suspended: false,
+                        is_replaced: false,
+                    });
+                }
+                limits.get(&(license.tag.as_str(), series))?.end(series, end, has_default_grace)
             });
             let ends = Vec::from_iter(ends.collect::<BTreeSet<_>>());
             (!ends.is_empty()).then(|| (license.tag.clone(), ends))

@@ -1,4 +1,4 @@
-//! The licenses of a book, as its server receives them.
+//! The licenses of a book, in the form in which a server receives them.
 
 use super::policy::policy_at;
 use crate::book::Book;
@@ -40,7 +40,7 @@ impl Book {
 
 /// Many increases or conversions must not need more terms than every server accepts. So the newest running terms join
 /// older ones that end with them. That changes only the past. Terms that can be renewed keep their series.
-fn join_layers(terms: &mut Vec<TermTerms>, now: Millis) {
+pub(crate) fn join_layers(terms: &mut Vec<TermTerms>, now: Millis) {
     let open = terms.iter().filter(|term| !term.has_ended(now)).count();
     let kind = |term: &TermTerms| (term.end, term.billing.as_str(), term.end.map(|_| term.series));
     let runs = |term: &TermTerms| term.start <= now.0 && !term.has_ended(now);

@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 const LONGEST_TRIAL: u64 = 92 * Millis::DAY;
 
 /// The policy at `at` of a license that has these `lines`, and `base` without them.
-pub(super) fn policy_at<'a>(base: &Policy, lines: impl Iterator<Item = &'a OrderLine>, at: Millis) -> Policy {
+pub(crate) fn policy_at<'a>(base: &Policy, lines: impl Iterator<Item = &'a OrderLine>, at: Millis) -> Policy {
     let mut lines: Vec<_> = lines.filter(|line| !line.is_void()).collect();
     lines.sort_by_key(|line| (line.series, line.start));
     let any_runs = lines.iter().any(|line| line.is_in_force(at));

@@ -57,6 +57,7 @@ impl Book {
             }
         };
         booked.warnings.extend(self.rule_warnings(&before, catalog));
+        booked.warnings.extend(self.file_warnings(&before, context.now));
         Ok(booked)
     }
 
