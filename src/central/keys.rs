@@ -67,6 +67,26 @@ impl Keys {
     /// # Errors
     /// When a file cannot be written.
     pub fn issue(dir: &Path, root: &Authority, number: u32, name: &str, now: Millis) -> Result<Self, PkiError> {
+        let keys = Self::generate(root, number, name, now)?;
+        let files = Files::of(dir, number);
+        for path in files.all() {
+            match std::fs::remove_file(path) {
+                Err(e) if e.kind() != std::io::ErrorKind::NotFound => return Err(io("replacing", path, e)),
+                _ => {}
+            }
+        }
+        write_cert(&files.issuing_cert, keys.issuing.cert_der())?;
+        write_cert(&files.signer_cert, &keys.signer_cert)?;
+        // Write this key last, because this also makes the names of all files durable.
+        write_secret(&files.issuing_key, keys.issuing.key_pkcs8())?;
+        write_secret(&files.signer_key, &keys.signer.to_pkcs8_der()?)?;
+        // A rollover writes these files beside a running central, so without opening the store.
+        give_to_owner(dir).map_err(|e| io("giving the keys to the owner of", dir, e))?;
+        Ok(keys)
+    }
+
+    /// As [`Self::issue`], but only in memory.
+    pub(crate) fn generate(root: &Authority, number: u32, name: &str, now: Millis) -> Result<Self, PkiError> {
         let issuing_key = SigningKey::generate(Algorithm::Es256)?;
         let issuing_name = match number {
             Self::FIRST => format!("{name} Issuing CA"),
@@ -88,20 +108,6 @@ impl Keys {
             not_after: now.plus(SIGNER_DAYS * Millis::DAY),
         };
         let signer_cert = issuing.issue_leaf(&ca::csr(&signer, &leaf.common_name)?, &leaf)?;
-        let files = Files::of(dir, number);
-        for path in files.all() {
-            match std::fs::remove_file(path) {
-                Err(e) if e.kind() != std::io::ErrorKind::NotFound => return Err(io("replacing", path, e)),
-                _ => {}
-            }
-        }
-        write_cert(&files.issuing_cert, issuing.cert_der())?;
-        write_cert(&files.signer_cert, &signer_cert)?;
-        // Write this key last, because this also makes the names of all files durable.
-        write_secret(&files.issuing_key, issuing.key_pkcs8())?;
-        write_secret(&files.signer_key, &signer.to_pkcs8_der()?)?;
-        // A rollover writes these files beside a running central, so without opening the store.
-        give_to_owner(dir).map_err(|e| io("giving the keys to the owner of", dir, e))?;
         Ok(Self { root: root.cert_der().to_vec(), issuing, signer, signer_cert })
     }
 

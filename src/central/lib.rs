@@ -14,6 +14,7 @@ pub mod import;
 mod issuing;
 mod jobs;
 mod keys;
+mod license_files;
 mod local_copies;
 mod metrics;
 mod open;

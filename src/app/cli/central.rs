@@ -10,6 +10,7 @@ mod hosting;
 mod import;
 mod invite;
 mod issuing;
+mod license_file;
 mod old_license;
 mod operate;
 mod order;
@@ -23,6 +24,7 @@ mod server;
 mod service;
 mod start;
 mod subscription;
+mod test_licenses;
 mod token;
 mod user;
 mod webhook;
@@ -83,6 +85,8 @@ enum Command {
     Entitle(Box<entitle::Args>),
     Order(order::Args),
     Subscription(subscription::Args),
+    LicenseFile(license_file::Args),
+    TestLicenses(test_licenses::Args),
     /// List the usage totals that products have reported.
     #[command(after_help = "Examples:\n  licraft central usage -o json")]
     Usage,
@@ -174,6 +178,8 @@ async fn dispatch(args: Args, context: &Context) -> Result<(), CliError> {
         Command::OldLicense(args) => old_license::run(dir, args, format).await,
         Command::Order(args) => order::run(dir, args, format).await,
         Command::Subscription(args) => subscription::run(dir, args, format).await,
+        Command::LicenseFile(args) => license_file::run(dir, args, format).await,
+        Command::TestLicenses(args) => test_licenses::run(args, format),
         Command::Import(args) => import::run(dir, args, format).await,
         Command::Webhook(args) => webhook::run(dir, args, format).await,
         Command::Registration(args) => registration::run(dir, args, format).await,

@@ -40,6 +40,7 @@ impl Request {
             Self::Orders { smart_account, .. }
             | Self::CreateUser { smart_account, .. }
             | Self::CreateToken { smart_account, .. }
+            | Self::LicenseFiles { customer: smart_account, .. }
             | Self::Subscriptions { customer: smart_account } => smart_account.iter_mut().collect(),
             Self::MoveSite { smart_account, destination, .. } => vec![smart_account, &mut destination.to],
             Self::SetLicense(license) => vec![&mut license.smart_account],

@@ -17,6 +17,7 @@ use crate::events::{
 use crate::hosting::{ended_tenants, remove_cluster, show_hosting};
 use crate::import::{Import, import_file};
 use crate::issuing::show_issuing;
+use crate::license_files::{change_file, list_files};
 use crate::public_url::public_url;
 use crate::refusal::{Result, refused};
 use crate::root_key_copies::{confirm_copy, note_place};
@@ -154,6 +155,14 @@ plans! { |snapshot, caller, change| {
     Self::Subscriptions { customer } =>
         read(Everyone, list_subscriptions(snapshot, caller, customer.as_deref()).map(Reply::Subscriptions)),
     Self::Renewals { days } => read(Everyone, list_renewals(snapshot, caller, *days).map(Reply::Renewals)),
+
+    // License files
+    Self::ChangeLicenseFile { subscription, action, dry_run } =>
+        write(Billing, change_file(snapshot, subscription, action, *dry_run, change).map(Reply::LicenseFile))
+        .dry_run(*dry_run),
+    Self::LicenseFiles { subscription, customer } => read(Everyone, {
+        list_files(snapshot, caller, subscription.as_deref(), customer.as_deref()).map(Reply::LicenseFiles)
+    }),
 
     // Registrations
     Self::Invite(new) => write(Billing, invite(snapshot, new, change).map(|new| Reply::Invitation(Some(new)))),

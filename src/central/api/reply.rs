@@ -7,12 +7,13 @@ use crate::events::{AuditRow, NewWebhook, WebhookRow};
 use crate::hosting::{EndedTenant, Hosted, Hosting};
 use crate::import::Report;
 use crate::issuing::IssuingRow;
+use crate::license_files::FileReply;
 use crate::sales::{CatalogRow, OldLicense, Reach};
 use crate::servers::{Invited, MeterSum, RegistrationRow, ServerRow};
 use crate::settings::SettingRow;
 use crate::store::{CentralEvent, CustomerDetails, Order};
 use documents::Digest;
-use orders::{OrderReply, OrderRow, SubscriptionRow};
+use orders::{FileRow, OrderReply, OrderRow, SubscriptionRow};
 use serde::{Deserialize, Serialize};
 
 /// The reply to a [`Request`](super::Request). Its JSON is stored for idempotency keys, and entity tags are made from
@@ -50,6 +51,8 @@ pub enum Reply {
     Subscriptions(Vec<SubscriptionRow>),
     #[serde(rename = "sales/renewals")]
     Renewals(Renewals),
+    LicenseFile(Box<FileReply>),
+    LicenseFiles(Vec<FileRow>),
     Invitation(Option<Invited>),
     #[serde(rename = "shop/code")]
     Code {

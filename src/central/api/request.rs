@@ -10,7 +10,7 @@ use crate::sales::{SetCatalog, SetOldLicense};
 use crate::servers::{NewInvitation, OfflineTerms, Site};
 use crate::store::CustomerDetails;
 use documents::Digest;
-use orders::{Booking, FindOrders, OrderRow, SetLicense, SetPolicy};
+use orders::{Booking, FileAction, FindOrders, OrderRow, SetLicense, SetPolicy};
 use serde::{Deserialize, Serialize};
 
 /// A request to central. Its JSON must never change, because stored idempotency keys are bound to it. `json.rs`
@@ -153,6 +153,19 @@ pub enum Request {
     #[serde(rename = "sales/renewals")]
     Renewals {
         days: u64,
+    },
+
+    // License files
+    ChangeLicenseFile {
+        subscription: String,
+        action: FileAction,
+        /// The reply is a preview, which has no file.
+        dry_run: bool,
+    },
+    /// The files of this subscription, or else those of this customer, or all.
+    LicenseFiles {
+        subscription: Option<String>,
+        customer: Option<String>,
     },
 
     // Registrations

@@ -44,7 +44,7 @@ pub fn tidy_if_due(service: &Service) -> Result<()> {
     service.finish(change)
 }
 
-/// The first order of a subscription has its reference, so it stays as long as any renewal does. Returns when
+/// The first order of a subscription has its reference and files, so it stays as long as any renewal does. Returns when
 /// the oldest remaining order was made, or else the present.
 fn forget_orders(snapshot: &Snapshot, cut: Millis, change: &mut Change) -> Result<Millis> {
     let made = |order: &OrderRecord| order.history.iter().map(|event| event.at).min().unwrap_or_default();
@@ -63,7 +63,7 @@ fn forget_orders(snapshot: &Snapshot, cut: Millis, change: &mut Change) -> Resul
     })?;
     for order in old {
         let is_first = |series: u64| series / OrderRecord::MAX_LINES as u64 == order.number;
-        let names_subscription = order.reference.is_some()
+        let names_subscription = (order.reference.is_some() || !order.files.is_empty())
             && order.lines.iter().any(|line| is_first(line.series) && kept_series.contains(&line.series));
         if names_subscription {
             oldest = oldest.min(made(&order));

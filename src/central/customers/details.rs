@@ -49,7 +49,9 @@ pub struct Balance<'a> {
     /// `None`: it is used, but was never ordered.
     pub license: Option<&'a LicenseTerms>,
     pub purchased: u64,
+    /// On the server and in license files.
     pub in_use: u64,
+    pub in_files: u64,
     pub substitution: i64,
 }
 
@@ -84,6 +86,12 @@ impl AccountRow {
         for used in self.usage.iter().filter(|used| used.in_use > 0 || used.substitution != 0) {
             let balance = all.entry(used.tag.as_str()).or_insert(Balance { tag: &used.tag, ..Balance::default() });
             (balance.in_use, balance.substitution) = (used.in_use, used.substitution);
+        }
+        for (tag, count) in &self.in_files {
+            if let Some(balance) = all.get_mut(tag.as_str()) {
+                balance.in_files = *count;
+                balance.in_use = balance.in_use.saturating_add(*count);
+            }
         }
         all
     }

@@ -30,6 +30,9 @@ pub struct AccountRow {
     /// By tag, the quantity that is in force now.
     #[serde(default)]
     pub purchased: BTreeMap<String, u64>,
+    /// By tag, how many of those are in license files, and not on the server.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub in_files: BTreeMap<String, u64>,
     /// By tag, how many licenses with a hard limit were freed while a product could still use them.
     #[serde(default)]
     pub freed_early: BTreeMap<String, u64>,
@@ -134,6 +137,7 @@ pub fn account_row(snapshot: &Snapshot, book: &StoredBook, now: Millis) -> Resul
         server,
         account: bound,
         purchased: licenses.iter().map(|license| (license.tag.clone(), license.purchased_at(now))).collect(),
+        in_files: book.in_files(now),
         freed_early: freed.totals,
         licenses,
         usage,

@@ -146,7 +146,8 @@ impl Renewals {
             load_shortfalls(snapshot, book)?.into_iter().filter(|_| server.is_some())
         {
             let balance = balances.get(tag.as_str()).copied().unwrap_or_default();
-            let sold = advice.as_ref().map_or(0, |advice| balance.purchased.saturating_sub(advice.purchased));
+            let on_server = balance.purchased.saturating_sub(balance.in_files);
+            let sold = advice.as_ref().map_or(0, |advice| on_server.saturating_sub(advice.purchased));
             self.unmet.push(Unmet {
                 smart_account: smart.clone(),
                 virtual_account: va.clone(),

@@ -4,7 +4,7 @@ use crate::refusal::Result;
 use crate::store::{CentralEvent, Change, Snapshot};
 
 /// The kinds that a webhook can choose, in groups: the kinds with spaces between them, and what they are about.
-pub const EVENT_GROUPS: [(&str, &str); 6] = [
+pub const EVENT_GROUPS: [(&str, &str); 7] = [
     (
         "customer-created customer-renamed customer-changed customer-deleted virtual-account-created \
          virtual-account-renamed virtual-account-moved virtual-account-deleted",
@@ -17,6 +17,10 @@ pub const EVENT_GROUPS: [(&str, &str); 6] = [
     (
         "subscription-changed term-ended",
         "Subscriptions: one kind of event for all those changes, and one for a term that expires",
+    ),
+    (
+        "license-file-issued license-file-replaced license-file-withdrawn",
+        "License files: a file is issued, replaced or withdrawn",
     ),
     (
         "license-changed catalog-changed old-license-converted imported",

@@ -3,10 +3,12 @@
 use super::accounts::customer;
 use super::advanced::Advanced;
 use super::{
-    Answer, App, Viewer, accounts, connect, hosting, not_found, orders, registrations, servers, subscription_list,
+    Answer, App, Viewer, accounts, connect, hosting, license_files, not_found, orders, registrations, servers,
+    subscription_list,
 };
 use crate::customers::{AccountRow, Customer, customer_history, show_customer};
 use crate::hosting::hosting_cluster;
+use crate::license_files::list_files;
 use crate::sales::list_subscriptions;
 use ::orders::{LineStatus, SubscriptionRow};
 use axum::Extension;
@@ -76,7 +78,7 @@ fn licenses(of: &Customer, viewer: &Viewer) -> List {
             name_of(account),
             has.purchased,
             next.map(|(at, then)| format!("{} from {}", number(then), at.day())),
-            has.in_use,
+            Cell::from(has.in_use).below((has.in_files > 0).then(|| format!("{} in files", number(has.in_files)))),
             Cell::from(has.spare()).below(lent),
             accounts::rules(&has).below(own),
             coverage(has.in_use, has.spare(), 0)
@@ -119,8 +121,9 @@ fn sites(of: &Customer, viewer: &Viewer, hosting: Option<&String>) -> List {
         ]
         .into_iter();
         let Some(server) = bound.get(&account.virtual_account) else {
+            let status = if account.in_files.is_empty() { "No server" } else { "License files" };
             return Row::new(
-                cells![va, Badge(Tone::Plain, "No server"), "", "", ""],
+                cells![va, Badge(Tone::Plain, status), "", "", ""],
                 verbs.chain([verb("Host", hosting::CUSTOMER)]),
             );
         };
@@ -151,6 +154,12 @@ async fn lists(app: &App, viewer: &Viewer, of: &Customer) -> Result<Vec<List>, R
     // Those that go on come first.
     own.sort_by_key(|row| (row.status == LineStatus::Cancelled, row.status == LineStatus::Ended));
     let mut lists = vec![subscriptions(of, &own, viewer), licenses(of, viewer), sites(of, viewer, hosting.as_ref())];
+    let name = of.name.clone();
+    let files = app.read(viewer, move |snapshot, caller| list_files(snapshot, caller, None, Some(&name))).await?;
+    if !files.is_empty() {
+        let rows = files.iter().map(license_files::row).collect();
+        lists.insert(2, List { title: "License files", empty: "", columns: license_files::COLUMNS.into(), rows });
+    }
     if viewer.may_sell() {
         let rows = of.registrations.iter().cloned().map(registrations::row).collect();
         lists.push(List {
@@ -175,8 +184,11 @@ async fn lists(app: &App, viewer: &Viewer, of: &Customer) -> Result<Vec<List>, R
 }
 
 fn summary(of: &Customer) -> String {
+    let has_files = of.accounts.iter().any(|account| !account.in_files.is_empty());
     let state = match accounts::missing(&of.accounts) {
-        _ if of.servers.iter().all(|server| server.synchronized.is_none()) => "No usage has been reported yet".into(),
+        _ if !has_files && of.servers.iter().all(|server| server.synchronized.is_none()) => {
+            "No usage has been reported yet".into()
+        }
         0 => "Every license in use is covered".into(),
         missing => format!("Shortage of {}", counted(missing, "license", "licenses")),
     };
@@ -186,6 +198,9 @@ fn summary(of: &Customer) -> String {
 /// How a customer with one site and no server gets one. Several sites have these actions in their rows.
 fn next_step(of: &Customer) -> Option<Cell> {
     let ([only], []) = (&of.accounts[..], &of.servers[..]) else { return None };
+    if !only.in_files.is_empty() {
+        return None;
+    }
     let step = |text: &str, path| link(text, href(path, [("smart", &*of.name), ("va", name_of(only))]));
     let steps = [step("Create an invitation", "/accounts/new"), step("host it on your cluster", hosting::CUSTOMER)];
     Some(Cell::from("This customer has no server yet.").and(Cell::joined(steps, ", or ")).class("line"))
@@ -220,7 +235,7 @@ pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<View
         shell = shell.facts(facts);
     }
     for List { title, empty, columns, rows } in lists(&app, &viewer, &found).await? {
-        let all = format!("/customer/~{}/{}", segment(&found.name), title.to_lowercase());
+        let all = format!("/customer/~{}/{}", segment(&found.name), segment(&title.to_lowercase()));
         let more = (rows.len() > SHOWN).then(|| link(format!("Show all {}", number(rows.len())), all).class("links"));
         shell =
             shell.heading(title).table(Table::small(&columns, rows.into_iter().take(SHOWN)).empty(empty)).part(more);

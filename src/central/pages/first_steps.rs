@@ -1,6 +1,7 @@
-//! The steps from an empty central to its first customer, which the Overview shows until a server has connected.
+//! The steps from an empty central to its first customer, which the Overview shows until that has its licenses.
 
 use super::{new_license, orders, subscription_state};
+use crate::license_files::has_issued_files;
 use crate::refusal::Result;
 use crate::sales::load_catalog;
 use crate::store::{Index, Snapshot, Window};
@@ -26,9 +27,9 @@ pub struct Step {
     pub href: String,
 }
 
-/// `None` once a server has connected.
+/// `None` once a server has connected, or a license file was issued.
 pub fn first_steps(snapshot: &Snapshot) -> Result<Option<Steps>> {
-    if snapshot.count(Index::ServerRows)? > 0 {
+    if snapshot.count(Index::ServerRows)? > 0 || has_issued_files(snapshot)? {
         return Ok(None);
     }
     let newest = snapshot.page::<OrderRecord>(Index::Orders, &[], Window { offset: 0, limit: 1 })?.rows.pop();
@@ -52,7 +53,8 @@ pub fn first_steps(snapshot: &Snapshot) -> Result<Option<Steps>> {
         },
         Step {
             title: "Invite the customer",
-            says: "The customer connects their server with an invitation, and receives the licenses.",
+            says: "The customer connects their server with an invitation, and receives the licenses. For a single \
+                   machine, issue a license file on the page of the subscription instead.",
             button: "Get the invitation",
             href: invite.unwrap_or_default(),
         },

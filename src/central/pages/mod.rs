@@ -16,6 +16,7 @@ mod first_steps;
 mod guard;
 mod hosting;
 mod import;
+mod license_files;
 mod lists;
 mod new_customer;
 mod new_license;
@@ -277,6 +278,7 @@ pub fn router(shared: Shared, clock: Clock, tasks: &mut JoinSet<()>) -> Router {
         .route(connect::ROOT_FILE, get(connect::root_file))
         .merge(account_forms::routes())
         .merge(hosting::routes())
+        .merge(license_files::routes())
         .route("/customer/~{name}/{list}", get(customer::list))
         .route("/catalog", get(catalog::show))
         .route("/catalog/~{tag}", get(catalog::one))

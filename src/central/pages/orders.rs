@@ -1,8 +1,9 @@
 //! The order book, and the page of a subscription with its history.
 
 use super::accounts::customer;
-use super::{Answer, App, Viewer, connect, subscription_list, subscription_state};
+use super::{Answer, App, Viewer, connect, license_files, subscription_list, subscription_state};
 use crate::caller::Caller;
+use crate::license_files::list_files;
 use crate::refusal::CentralError;
 use crate::sales::{list_order_lines, order_book, show_subscription};
 use crate::servers::invitation_of_sale;
@@ -143,8 +144,15 @@ pub async fn one(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewe
     let of = Subscription::from(*of.await?);
     let first = &of.orders[0];
     let may_edit = viewer.may_sell() && !of.holdings.is_empty();
+    // Without holdings, the account was deleted.
+    let mut files = Vec::new();
+    if !of.holdings.is_empty() {
+        let id = first.id.clone();
+        files = app.read(&viewer, move |snapshot, caller| list_files(snapshot, caller, Some(&id), None)).await?;
+    }
+    let has_files = files.iter().any(|file| file.state.is_held());
     let invited = match first.virtual_account_id {
-        Some(account) if may_edit => {
+        Some(account) if may_edit && !has_files => {
             let id = first.id.clone();
             app.read(&viewer, move |snapshot, _| invitation_of_sale(snapshot, account, &id)).await?
         }
@@ -165,12 +173,19 @@ pub async fn one(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewe
     });
     let history_columns = [column("Time"), column("By"), column("Order"), column("Reference"), sentences("What")];
     let edit = Verb::link("Edit subscription", href(subscription_state::PATH, [("order", of.id.as_str())]));
-    Ok(viewer
+    let issue = Verb::link("Issue license file", license_files::issue_page(&of.id));
+    let mut shell = viewer
         .shell(subscription_list::PATH, &format!("Subscription {}", of.name()))
         .lead(customer_of(first))
-        .verbs(may_edit.then_some(edit))
+        .verbs(may_edit.then_some([edit, issue]).into_iter().flatten())
         .part(invited.as_ref().map(connect::invitation))
-        .facts(facts(&of))
+        .facts(facts(&of));
+    if !files.is_empty() {
+        shell = shell
+            .heading("License files")
+            .table(Table::small(license_files::COLUMNS, files.iter().map(license_files::row)));
+    }
+    Ok(shell
         .heading("Terms")
         .table(Table::small(&[&[column("Order"), column("Line")], LINE].concat(), terms))
         .heading("Customer totals across all subscriptions")

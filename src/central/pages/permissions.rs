@@ -20,12 +20,15 @@ fn access_to(path: &str, posts: bool) -> Access {
         ["accounts", "new"]
         | ["customer", "rename" | "details" | "move" | "host"]
         | ["subscriptions", "set"]
+        | ["license-files", "issue" | "replace" | "withdraw"]
         | ["sell" | "policy", ..] => Access::Billing,
         _ if posts => Access::Operators,
         ["catalog"] => Access::Billing,
         ["catalog", tag] if tag.starts_with('~') => Access::Billing,
         ["" | "accounts" | "customer" | "customers" | "orders" | "search" | "servers" | "subscriptions" | "usage"]
         | ["orders", "show" | "changes"]
+        | ["license-files"]
+        | ["license-files", "download"]
         | ["renewals", ..]
         | ["vendor-root.pem"] => Access::Everyone,
         ["customer", name, _] if name.starts_with('~') => Access::Everyone,

@@ -1,7 +1,7 @@
 //! The list of subscriptions.
 
 use super::accounts::customer;
-use super::{Answer, App, Viewer, orders, sorted_by, subscription_state};
+use super::{Answer, App, Viewer, license_files, orders, sorted_by, subscription_state};
 use crate::store::Page;
 use crate::worklists::Worklists;
 use ::orders::{LineStatus, SubscriptionItem, SubscriptionRow};
@@ -55,7 +55,11 @@ pub fn verbs(of: &SubscriptionRow, viewer: &Viewer) -> Vec<Verb> {
     if !viewer.may_sell() {
         return Vec::new();
     }
-    vec![Verb::link("Edit", form_of(of)), Verb::link("History", orders::page_of(&of.id))]
+    vec![
+        Verb::link("Edit", form_of(of)),
+        Verb::link("History", orders::page_of(&of.id)),
+        Verb::link("Issue license file", license_files::issue_page(&of.id)),
+    ]
 }
 
 fn row(of: &SubscriptionRow, viewer: &Viewer) -> Row {

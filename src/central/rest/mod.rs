@@ -5,6 +5,7 @@ mod call;
 mod customers;
 mod events;
 mod hosting;
+mod license_files;
 mod licenses;
 mod list;
 mod openapi;
@@ -47,11 +48,12 @@ fn at(path: &str) -> String {
     format!("{BASE}{path}")
 }
 
-fn groups() -> [Group; 7] {
+fn groups() -> [Group; 8] {
     [
         customers::group(),
         orders::group(),
         orders::subscriptions(),
+        license_files::group(),
         licenses::group(),
         servers::group(),
         hosting::group(),

@@ -4,10 +4,11 @@ use crate::customers::{Customer, CustomerRow, Renewals};
 use crate::events::{AuditRow, NewWebhook, WebhookRow};
 use crate::hosting::{EndedTenant, Hosted, Hosting};
 use crate::import::Report;
+use crate::license_files::FileReply;
 use crate::sales::{CatalogRow, OldLicense, Reach};
 use crate::servers::{Invited, MeterSum};
 use crate::store::{CentralEvent, Order};
-use orders::{OrderReply, Subscription, SubscriptionRow};
+use orders::{FileRow, OrderReply, Subscription, SubscriptionRow};
 use schemars::generate::{Contract, SchemaSettings};
 use schemars::transform::RecursiveTransform;
 use schemars::{Schema, SchemaGenerator};
@@ -33,7 +34,8 @@ macro_rules! responses {
 pub fn all(mut bodies: SchemaGenerator) -> Value {
     let mut responses = responses! {
         OrderReply, Order, MeterSum, OldLicense, CentralEvent, AuditRow, CustomerRow, Customer, CatalogRow, Reach,
-        Renewals, NewWebhook, WebhookRow, Report, Subscription, SubscriptionRow, Invited, Hosting, Hosted, EndedTenant
+        Renewals, NewWebhook, WebhookRow, Report, Subscription, SubscriptionRow, Invited, Hosting, Hosted, EndedTenant,
+        FileReply, FileRow
     };
     // An order has one schema, in which the fields that lists omit are optional.
     let reply = responses.remove("OrderReply").unwrap_or_default();

@@ -1,6 +1,7 @@
 //! The books in the store. A request changes a book in memory; then it is checked and saved as a whole.
 
 use super::Reference;
+use crate::license_files::content_key;
 use crate::refusal::Result;
 use crate::store::{Change, Snapshot, VirtualAccount, key};
 use documents::{LicenseTerms, TermTerms};
@@ -62,7 +63,8 @@ pub(super) fn number_key(number: u64) -> String {
 /// The keys of an order and of all that leads to it.
 pub fn all_keys_of(order: &OrderRecord) -> impl Iterator<Item = String> {
     let references = order.history.iter().filter_map(|event| event.reference.as_deref());
-    references.map(Reference::key).chain([order_key(order), number_key(order.number)])
+    let files = order.files.iter().map(move |file| content_key(order, &file.machine));
+    references.map(Reference::key).chain(files).chain([order_key(order), number_key(order.number)])
 }
 
 pub fn load_book(snapshot: &Snapshot, smart: &str, va: &str) -> Result<StoredBook> {

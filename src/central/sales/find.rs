@@ -9,7 +9,7 @@ use documents::RefusalReason;
 use license::Millis;
 use orders::{FindOrders, OrderRecord, OrderReply, OrderRow};
 
-fn unknown(name: &str) -> CentralError {
+pub fn unknown_order(name: &str) -> CentralError {
     let message = format!("no order has the id or reference {name:?}; see `licraft central order book`");
     refused(RefusalReason::NotFound, message)
 }
@@ -26,7 +26,7 @@ pub fn find_order(snapshot: &Snapshot, name: &str) -> Result<OrderRecord> {
         (None, Some(used)) => numbered_order(snapshot, used.order)?.filter(|o| o.reference.as_deref() == Some(name)),
         (None, None) => None,
     };
-    found.ok_or_else(|| unknown(name))
+    found.ok_or_else(|| unknown_order(name))
 }
 
 /// The book of an order, and its index there. `None` if its account was deleted.
@@ -78,7 +78,7 @@ pub fn show_subscription(snapshot: &Snapshot, caller: &Caller, name: &str) -> Re
 
 fn show(snapshot: &Snapshot, caller: &Caller, name: &str, order: OrderRecord, now: Millis) -> Result<Box<OrderReply>> {
     if snapshot.own_account(caller)?.is_some_and(|own| own.id != order.smart_account_id) {
-        return Err(unknown(name));
+        return Err(unknown_order(name));
     }
     order_reply(snapshot, &order, "", now)
 }

@@ -6,23 +6,21 @@ use crate::sales::StoredBook;
 use crate::store::Snapshot;
 use documents::{LicenseTerms, TermTerms, WITH_TIME_RULES};
 use license::{
-    AUTHORIZATION_LIFE, Billing, MAX_COUNT, MAX_OPEN_TERMS, MAX_TERMS, Millis, Policy, Proofs, Term, TermEnd, TermEnds,
+    AUTHORIZATION_LIFE, Billing, MAX_COUNT, MAX_OPEN_TERMS, MAX_TERMS, Millis, Policy, Proofs, Term, TermEnds,
 };
-use orders::{ROOM, to_json};
+use orders::{ROOM, Span, to_json};
 use pki::ca;
 use pki::jws::{Header, Jws};
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 
 const PROOF_TYP: &str = "licraft-proof+jws";
-/// With the largest policy, a proof then stays below [`license::MAX_PROOF`].
-const MAX_PROOF_TERMS: usize = 64;
 /// How long a server receives an ended term, unless it is the last one. It is longer than the longest grace.
 const ENDED_SENT: u64 = 400 * Millis::DAY;
 /// The life of a permanent proof. Released SDKs require an expiry, and a duration in Go ends at 292 years.
 const PERMANENT: u64 = 36_525 * Millis::DAY;
 /// For each license: how many ended terms it has at most, and how many terms its proof has. The first that fits is used.
-const DETAIL: [(usize, usize); 3] = [(MAX_OPEN_TERMS, MAX_PROOF_TERMS), (8, 16), (1, 2)];
+const DETAIL: [(usize, usize); 3] = [(MAX_OPEN_TERMS, Span::MAX), (8, 16), (1, 2)];
 
 #[derive(Serialize)]
 struct Proof<'a> {
@@ -35,28 +33,6 @@ struct Proof<'a> {
     /// When `policy` changes next. Products ignore it; the server tells its administrator to synchronize then.
     #[serde(skip_serializing_if = "Option::is_none")]
     rules_change: Option<Millis>,
-}
-
-#[derive(Clone, Copy, Debug, Serialize)]
-struct Span {
-    quantity: u64,
-    start: Millis,
-    end: Option<Millis>,
-    /// See [`TermEnd::grace_until`].
-    #[serde(skip_serializing_if = "Option::is_none")]
-    grace_until: Option<Millis>,
-}
-
-impl Span {
-    fn of(term: &TermTerms, ends: &[TermEnd]) -> Self {
-        let term = Term::from(term);
-        let grace_until = TermEnd::of(&term, ends).and_then(|end| end.grace_until);
-        Self { quantity: term.quantity, start: term.start, end: term.end, grace_until }
-    }
-
-    fn in_force(&self, at: Millis) -> bool {
-        self.start <= at && self.end.is_none_or(|end| at < end)
-    }
 }
 
 /// The later one of two limits. `None` is no limit.
@@ -82,7 +58,7 @@ pub fn deliver(
     now: Millis,
 ) -> Result<Delivery> {
     let book = &*book.for_delivery();
-    let all = book.licenses(now);
+    let all = book.server_licenses(now);
     let ends = book.term_ends(&all, now);
     let covers_paid_terms = sender.by_file && book.account.offline_days.is_none();
     let changes = policy_changes(book, &all, now);
@@ -136,6 +112,7 @@ fn claims<'a>(
         false if covers_paid_terms && term.billing == Billing::Prepaid => OFFLINE_DAYS.end() * Millis::DAY,
         false => 0,
     };
+    let trials = &book.trial_terms();
     let proof = |LicenseTerms { tag, policy, .. }: &'a LicenseTerms| {
         let covers = book.with_covers(tag);
         let serving = || all.iter().filter(|other| covers.contains(&other.tag.as_str()));
@@ -152,7 +129,10 @@ fn claims<'a>(
         let since = Millis(now.0.saturating_sub(policy.grace()));
         let own = serving().flat_map(|other| {
             let ends = ends.get(&other.tag).map(Vec::as_slice).unwrap_or_default();
-            other.terms.iter().map(move |term| Span::of(term, ends))
+            other
+                .terms
+                .iter()
+                .map(move |term| Span::of(term, ends, trials.contains(&(other.tag.as_str(), term.series, term.end))))
         });
         let terms = spans(own.collect(), (since, expires), most);
         Proof { account, tag, issued: now, expires, policy: for_products(policy, &terms, now), terms, rules_change }
@@ -248,7 +228,9 @@ fn spans(mut terms: Vec<Span>, (since, until): (Millis, Millis), most: usize) ->
     let steps = steps.map(|(&start, end)| {
         let running = || terms.iter().filter(move |term| term.in_force(start));
         let grace_until = running().map(|term| term.grace_until).reduce(later_limit).flatten();
-        Span { quantity: running().map(|term| term.quantity).sum(), start, end, grace_until }
+        // A paying customer must not be told that a trial ends.
+        let trial = running().all(|term| term.trial);
+        Span { quantity: running().map(|term| term.quantity).sum(), start, end, grace_until, trial }
     });
     let mut spans: Vec<_> = steps.filter(|span| span.quantity > 0).collect();
     let worth = |span: Span| {
@@ -260,6 +242,7 @@ fn spans(mut terms: Vec<Span>, (since, until): (Millis, Millis), most: usize) ->
         start: a.start,
         end: b.end,
         grace_until: later_limit(a.grace_until, b.grace_until),
+        trial: a.trial && b.trial,
     };
     // Join the neighbours that give away the least. A perpetual span stays apart, or a subscription would never end.
     let gift = |a: Span, b: Span| worth(joined(a, b)) - worth(a) - worth(b);

@@ -2,7 +2,7 @@
 
 use crate::caller::Caller;
 use crate::refusal::{Result, invalid};
-use crate::sales::list_changes;
+use crate::sales::{list_changes, load_book};
 use crate::store::{AccountRecord, Change, ServerRecord, Snapshot, VirtualAccount};
 use documents::{Body, RegistrationResponse, SyncResponse, Unverified};
 use license::Millis;
@@ -75,7 +75,8 @@ pub fn outdated_warning(snapshot: &Snapshot, caller: &Caller, response: &[u8]) -
     let answered = account.synchronized.unwrap_or(account.registered);
     let newest =
         list_changes(snapshot, caller, (Some(&account.smart_account), Some(&account.virtual_account), None), 1)?;
-    Ok(newest.iter().any(|entry| entry.at > answered).then(|| {
+    let of_files = load_book(snapshot, &account.smart_account, &account.virtual_account)?.last_file_change();
+    Ok(newest.iter().map(|entry| entry.at).chain(of_files).any(|at| at > answered).then(|| {
         format!(
             "This request was already answered on {}, and its response lacks newer orders. Import the response, then \
          export a new request to get them.",

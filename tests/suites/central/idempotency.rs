@@ -29,6 +29,9 @@ POST /orders/R/cancel
 PUT /subscriptions/S {"customer": "Buyer", "items": [{"tag": "BASE", "quantity": 2}], "status": "active", "paid_until": "2090-01-01"}
 POST /subscriptions/S/change {"quantity": 3}
 POST /subscriptions/S/renew {"days": 30}
+POST /subscriptions/S/license-files {"machine": "B028-6D58-B9E5-B52B-CF9C"}
+POST /subscriptions/S/license-files/B028-6D58-B9E5-B52B-CF9C/replace {"machine": "F2BB-564F-F974-746E-4E23"}
+POST /subscriptions/S/license-files/F2BB-564F-F974-746E-4E23/withdraw
 POST /subscriptions/S/suspend
 POST /subscriptions/S/resume
 POST /subscriptions/S/cancel {"at_term_end": true}

@@ -17,6 +17,7 @@ mod invitation_model;
 mod invitations;
 mod json;
 mod keys;
+mod license_files;
 mod limits;
 mod line_rules;
 mod lists;

@@ -159,13 +159,14 @@ pub fn account_rows(account: AccountRow) -> Vec<Row> {
         let used = usage.iter().find(|u| u.tag == l.tag);
         let (purchased, next) = (l.purchased_at(now), l.next_change(now).map(QuantityFrom::from));
         let freed = freed_early.get(&l.tag).copied().unwrap_or_default();
+        let in_files = account.in_files.get(&l.tag).copied().unwrap_or_default();
         let terms = terms(&l);
         head.clone()
             .with("license", cell(l.tag))
             .with("name", cell(l.name))
             .with("purchased", cell(purchased))
             .with("nextChange", cell(next.map(|next| next.to_string())))
-            .with("inUse", cell(used.map_or(0, |u| u.in_use)))
+            .with("inUse", cell(used.map_or(0, |u| u.in_use).saturating_add(in_files)))
             .with("freedEarly", cell(freed))
             .with("substitution", cell(used.map_or(0, |u| u.substitution)))
             .with("rules", cell(Some(l.policy.in_words().join("; ")).filter(|rules| !rules.is_empty())))

@@ -43,7 +43,8 @@ enum Verb {
   licraft central subscription set SUB-1 --item LIC_BASE=10 --paid-until 2028-12-31 --ends --dry-run
   licraft central subscription set SUB-1 --status cancelled --yes
 
-A customer's first sale prints the invitation for their server. A lower quantity or a license that you
+A customer's first sale prints the invitation for their server. For a single machine, run
+`licraft central license-file issue` instead. A lower quantity or a license that you
 leave out takes effect now, with no grace period. On a terminal, the command asks before it ends a paid
 license that you leave out, or takes paid days away.")]
     Set(StateArgs),

@@ -1,0 +1,298 @@
+//! The license files of a subscription. A form leads to the page of its file, so Back and reload issue nothing.
+
+use super::{Answer, App, Viewer, entered, orders, subscription_list, unexpected};
+use crate::api::{Reply, Request};
+use crate::license_files::{issued_file, machine_code, visible_subscription};
+use ::orders::{FileAction, FileItem, FileRow, FileState, IssueFile, ReplaceFile};
+use axum::extract::State;
+use axum::http::{StatusCode, Uri};
+use axum::response::Response;
+use axum::{Extension, Router};
+use net::Problem;
+use std::sync::Arc;
+use web::cell::{Cell, link, prose};
+use web::cells;
+use web::fields::{Entered, Field, Fields, field};
+use web::form::{Form, query};
+use web::list::href;
+use web::routing::{get, post};
+use web::shell::Shell;
+use web::table::{Column, Row, Verb, column, sentences};
+use web::view::{Badge, Time, Tone, download, number, problem, see_other};
+
+const SHOW: &str = "/license-files";
+const DOWNLOAD: &str = "/license-files/download";
+const ISSUE: &str = "/license-files/issue";
+const REPLACE: &str = "/license-files/replace";
+const WITHDRAW: &str = "/license-files/withdraw";
+
+pub const COLUMNS: &[Column] = &[
+    column("Machine"),
+    column("Subscription"),
+    sentences("Licenses"),
+    column("Issued"),
+    column("Works Until"),
+    column("Status"),
+];
+
+pub fn routes() -> Router<Arc<App>> {
+    Router::new()
+        .route(SHOW, get(show))
+        .route(DOWNLOAD, get(save))
+        .route(ISSUE, get(show_issue).merge(post(issue)))
+        .route(REPLACE, get(show_replace).merge(post(replace)))
+        .route(WITHDRAW, get(show_withdraw).merge(post(withdraw)))
+}
+
+pub fn issue_page(subscription: &str) -> String {
+    href(ISSUE, [("subscription", subscription)])
+}
+
+fn about(path: &str, file: &FileRow) -> String {
+    href(path, [("subscription", file.subscription.as_str()), ("machine", file.machine.as_str())])
+}
+
+const fn badge(state: FileState) -> Badge {
+    match state {
+        FileState::Current => Badge(Tone::Good, "Current"),
+        FileState::Outdated => Badge(Tone::Warn, "Needs a new file"),
+        FileState::NotCovered => Badge(Tone::Bad, "Not covered"),
+        FileState::Expired => Badge(Tone::Plain, "Expired"),
+        FileState::Replaced => Badge(Tone::Plain, "Replaced"),
+        FileState::Withdrawn => Badge(Tone::Plain, "Withdrawn"),
+    }
+}
+
+fn licenses(file: &FileRow) -> Cell {
+    let items: Vec<_> = file.items.iter().map(|item| format!("{} of {}", number(item.quantity), item.tag)).collect();
+    Cell::from(items.join(", ")).below(file.uncounted.then_some("uncounted"))
+}
+
+fn works_until(file: &FileRow) -> String {
+    file.works_until.map_or_else(|| "for ever".to_owned(), String::from)
+}
+
+fn verbs(file: &FileRow) -> Vec<Verb> {
+    if !file.state.is_held() {
+        return Vec::new();
+    }
+    let all = [("Download", DOWNLOAD), ("Issue again", ISSUE), ("Replace machine", REPLACE), ("Withdraw", WITHDRAW)];
+    all.map(|(text, path)| Verb::link(text, about(path, file))).into()
+}
+
+pub fn row(file: &FileRow) -> Row {
+    let machine = if file.state.is_held() { link(&file.machine, about(SHOW, file)) } else { Cell::from(&file.machine) };
+    let successor = file.replaced_by.as_ref().map(|machine| format!("by {machine}"));
+    let cells = cells![
+        machine.below(file.label.as_ref()),
+        link(&file.subscription, orders::page_of(&file.subscription)),
+        licenses(file),
+        Time(file.issued),
+        works_until(file),
+        Cell::from(badge(file.state)).below(successor)
+    ];
+    Row::new(cells, verbs(file))
+}
+
+/// The subscription that a URL names.
+struct Subject {
+    name: String,
+    /// Its licenses, with the counts that the form proposes.
+    counts: Vec<(String, u64)>,
+    has_server: bool,
+    /// The file of the machine that the URL names.
+    file: Option<FileRow>,
+    /// Says until when that file works.
+    irrevocable: String,
+}
+
+impl Subject {
+    async fn of(app: &App, viewer: &Viewer, uri: &Uri) -> Result<Self, Response> {
+        let name = query(uri, "subscription");
+        let machine = machine_code(&query(uri, "machine")).ok();
+        app.read(viewer, move |snapshot, caller| {
+            let (book, first) = visible_subscription(snapshot, caller, &name)?;
+            let order = &book.orders()[first];
+            let index = order.files.iter().position(|file| file.is_held() && Some(&file.machine) == machine.as_ref());
+            Ok(Self {
+                name: order.name(),
+                counts: book.file_proposal(first, index, snapshot.now),
+                has_server: book.account.bound.is_some(),
+                file: index.map(|index| book.files_of(first, snapshot.now).swap_remove(index)),
+                irrevocable: index
+                    .map(|index| order.files[index].irrevocable_in_words(snapshot.now))
+                    .unwrap_or_default(),
+            })
+        })
+        .await
+    }
+
+    fn required_file(&self) -> Result<&FileRow, Response> {
+        let why =
+            "This machine has no license file, or it was replaced or withdrawn. The subscription lists its files.";
+        self.file.as_ref().ok_or_else(|| problem(StatusCode::NOT_FOUND, "License file not found", why))
+    }
+
+    fn shell(&self, viewer: &Viewer, title: &str) -> Shell {
+        let mut shell = viewer.shell(subscription_list::PATH, title);
+        shell.crumb = link(format!("Subscription {}", self.name), orders::page_of(&self.name));
+        shell
+    }
+
+    fn form_page(&self, viewer: &Viewer, title: &str, form: Fields, entered: Entered) -> Response {
+        self.shell(viewer, title).entered(entered).form(form.cancel(&orders::page_of(&self.name))).page()
+    }
+}
+
+async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
+    let subject = Subject::of(&app, &viewer, &uri).await?;
+    let file = subject.required_file()?;
+    let warning = match file.state {
+        FileState::Outdated => Some("The subscription has changed since this file was issued, so it needs a new one."),
+        FileState::NotCovered => Some("This file gives more than the subscription still has. It cannot be revoked."),
+        FileState::Current | FileState::Expired | FileState::Replaced | FileState::Withdrawn => None,
+    };
+    let facts = [
+        ("Customer", Cell::from(&file.smart_account)),
+        ("Machine code", Cell::from(&file.machine).below(file.label.as_ref())),
+        ("Licenses", licenses(file)),
+        ("Issued", Cell::from(Time(file.issued))),
+        ("Works until", Cell::from(works_until(file))),
+        ("Status", Cell::from(badge(file.state))),
+    ];
+    let shell = subject.shell(&viewer, "License file");
+    Ok(shell
+        .lead("Download the file, and send it to the customer. Its first lines say where to save it.")
+        .verbs(verbs(file))
+        .part(warning.map(|text| prose(text).class("warning line")))
+        .facts(facts)
+        .page())
+}
+
+async fn save(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
+    let [subscription, machine] = ["subscription", "machine"].map(|name| query(&uri, name));
+    let issued = app.read(&viewer, move |snapshot, caller| issued_file(snapshot, caller, &subscription, &machine));
+    let (name, content) = issued.await?;
+    Ok(download("application/octet-stream", &name, content))
+}
+
+/// Carries out `action`, and leads to its result.
+async fn send(app: &App, viewer: &Viewer, subject: &Subject, action: FileAction) -> Result<Response, Problem> {
+    let request = Request::ChangeLicenseFile { subscription: subject.name.clone(), action, dry_run: false };
+    Ok(match app.shared.request(viewer.caller(), request).await? {
+        Reply::LicenseFile(reply) if reply.file.state.is_held() => see_other(&about(SHOW, &reply.file)),
+        Reply::LicenseFile(_) => see_other(&orders::page_of(&subject.name)),
+        _ => unexpected(),
+    })
+}
+
+fn machine_field(label: &str) -> Field {
+    let hint = "The product shows it on the customer's machine. It has five groups of four characters.";
+    field("machine", label).about("machine code").required().hint(hint)
+}
+
+fn label_field(file: Option<&FileRow>) -> Field {
+    let label = file.and_then(|file| file.label.as_deref()).unwrap_or_default();
+    field("label", "Label").value(label).hint("Optional. A name for the machine, such as Lab PC.")
+}
+
+fn entered_label(form: &Form) -> Option<String> {
+    Some(form.text("label")).filter(|label| !label.is_empty())
+}
+
+/// The name of the field with the count of a license.
+fn count_field(tag: &str) -> String {
+    format!("count-{}", hex::encode(tag))
+}
+
+fn issue_form(viewer: &Viewer, subject: &Subject, entered: Entered) -> Response {
+    let file = subject.file.as_ref();
+    let mut fields =
+        vec![machine_field("Machine code").value(file.map_or("", |file| file.machine.as_str())), label_field(file)];
+    for (tag, count) in &subject.counts {
+        fields.push(field(count_field(tag), format!("Count of {tag}")).number(0, license::MAX_COUNT, "").value(count));
+    }
+    fields.push(
+        field("uncounted", "Uncounted on this machine")
+            .kind("checkbox")
+            .value(if file.is_some_and(|file| file.uncounted) { "yes" } else { "" })
+            .hint(
+                "Needed for floating and named licenses. A file cannot count runs or users, so it allows any number.",
+            ),
+    );
+    let mut form = Fields::new("", "", "Issue", fields).says(
+        "With a license file, one machine needs no server. The file counts against the subscription, and \
+         cannot be revoked.",
+    );
+    if subject.has_server && file.is_none() {
+        form = form.says("The customer's server loses these licenses at its next synchronization.");
+    }
+    subject.form_page(viewer, "Issue a license file", form, entered)
+}
+
+async fn show_issue(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
+    Ok(issue_form(&viewer, &Subject::of(&app, &viewer, &uri).await?, Entered::default()))
+}
+
+fn entered_items(form: &Form, licenses: &[(String, u64)]) -> Result<Vec<FileItem>, Problem> {
+    let mut items = Vec::new();
+    for (tag, _) in licenses {
+        let text = form.text(&count_field(tag));
+        let count = if text.is_empty() { Ok(0) } else { text.parse::<u64>() };
+        let quantity = count.map_err(|_| Problem::invalid(format!("the count of {tag} is not a whole number")))?;
+        items.extend((quantity > 0).then(|| FileItem { tag: tag.clone(), quantity }));
+    }
+    // Without any license, the request itself explains why the subscription has none.
+    if items.is_empty() && !licenses.is_empty() {
+        return Err(Problem::invalid("the file has no licenses; enter a count for at least one".to_owned()));
+    }
+    Ok(items)
+}
+
+async fn issue(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri, form: Form) -> Answer {
+    let subject = Subject::of(&app, &viewer, &uri).await?;
+    let sent = match entered_items(&form, &subject.counts) {
+        Ok(items) => {
+            let uncounted = form.text("uncounted") == "yes";
+            let file = IssueFile { machine: form.text("machine"), label: entered_label(&form), items, uncounted };
+            send(&app, &viewer, &subject, FileAction::Issue(file)).await
+        }
+        Err(problem) => Err(problem),
+    };
+    Ok(sent.unwrap_or_else(|problem| issue_form(&viewer, &subject, entered(form, problem))))
+}
+
+fn replace_form(viewer: &Viewer, subject: &Subject, entered: Entered) -> Answer {
+    let fields = [machine_field("Code of the new machine"), label_field(Some(subject.required_file()?))];
+    let form = Fields::new("", "", "Replace", fields)
+        .says("The new machine gets a file with the licenses of the old one.")
+        .says(&subject.irrevocable);
+    Ok(subject.form_page(viewer, "Replace a machine", form, entered))
+}
+
+async fn show_replace(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
+    replace_form(&viewer, &Subject::of(&app, &viewer, &uri).await?, Entered::default())
+}
+
+async fn replace(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri, form: Form) -> Answer {
+    let subject = Subject::of(&app, &viewer, &uri).await?;
+    let new = ReplaceFile { machine: form.text("machine"), label: entered_label(&form) };
+    let action = FileAction::Replace(subject.required_file()?.machine.clone(), new);
+    let sent = send(&app, &viewer, &subject, action).await;
+    sent.or_else(|problem| replace_form(&viewer, &subject, entered(form, problem)))
+}
+
+async fn show_withdraw(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
+    let subject = Subject::of(&app, &viewer, &uri).await?;
+    subject.required_file()?;
+    let form = Fields::new("", "", "Withdraw", Vec::<Field>::new())
+        .says("Its licenses return to the subscription, for the customer's server or for another file.")
+        .says(&subject.irrevocable);
+    Ok(subject.form_page(&viewer, "Withdraw a license file", form, Entered::default()))
+}
+
+async fn withdraw(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
+    let subject = Subject::of(&app, &viewer, &uri).await?;
+    let action = FileAction::Withdraw(subject.required_file()?.machine.clone());
+    send(&app, &viewer, &subject, action).await.map_err(|problem| super::refused(&problem))
+}
