@@ -15,6 +15,7 @@ mod listener;
 mod load;
 mod offline;
 mod outages;
+mod pools;
 mod protocol;
 mod proxy;
 mod revoked;

@@ -61,6 +61,7 @@ const OVERVIEWS: &[Overview] = &[
                     ("catalog", "Define the licenses that you sell"),
                     ("subscription", "Sell, renew, change or cancel"),
                     ("invite", "Create an invitation for a customer's server"),
+                    ("license-file", "Issue a license file for a machine without a server"),
                 ],
             ),
             (
@@ -75,7 +76,7 @@ const OVERVIEWS: &[Overview] = &[
             ),
         ],
         listed: &[
-            ("Serve customers", "invitation, usage, hosting, import"),
+            ("Serve customers", "invitation, usage, hosting, import, test-licenses"),
             ("Operate", "user, token, webhook, settings, root-key, restore"),
             ("Advanced", "order, entitle, legacy-license, audit, issuing-ca, init, serve"),
         ],
