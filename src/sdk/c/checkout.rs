@@ -8,10 +8,11 @@ use std::ffi::c_char;
 use std::ptr::null_mut;
 use std::time::Duration;
 
-/// Registers, gets all of `licenses`, and waits up to `wait_ms` for seats and for the server. A thread renews them
-/// until licraft_close releases them. If `folder` is NULL, it uses the default directory. A job or run needs none. If a
-/// license is counted by run, each checkout holds its own seats, unless it starts while another one of its thread is
-/// open. Returns NULL after an error or a denial. The functions of a checkout are not in liblicraft_core.
+/// Gets all of `licenses` from the license files of the machine, or else from the server. It registers, and waits up to
+/// `wait_ms` for seats and for the server. A thread renews them until licraft_close releases them.
+/// If `folder` is NULL, it uses the default directory. A job or run needs none. If a license is counted by run, each
+/// checkout holds its own seats, unless it starts while another one of its thread is open.
+/// Returns NULL after an error or a denial. The functions of a checkout are not in liblicraft_core.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn licraft_checkout(
     folder: *const c_char,
@@ -84,9 +85,10 @@ pub unsafe extern "C" fn licraft_held(agent: *const licraft_agent) -> bool {
     unsafe { look(agent, false, |agent| Ok(agent.checkout()?.is_held())) }
 }
 
-/// What a product without a terminal should show its user, one message on each line: the result of LICRAFT_BORROW, the
-/// last day of each grace period, and that no server can be reached while a license is missing. The checkout also
-/// writes them to standard error. Writes and returns as snprintf does.
+/// What a product without a terminal should show its user, one message on each line: a trial, the last day of a grace
+/// period or of a borrowed license, and the result of LICRAFT_BORROW. While a license is missing, it also has the queue
+/// position, that no server can be reached, and why a license file does not help. Another thread can call it during a
+/// wait. The checkout also writes them to standard error. Writes and returns as snprintf does.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn licraft_notices(agent: *const licraft_agent, buffer: *mut c_char, size: usize) -> usize {
     let notices = unsafe { look(agent, Vec::new(), |agent| Ok(agent.checkout()?.notices())) };

@@ -69,7 +69,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-fn c_string(text: &str) -> CString {
+pub fn c_string(text: &str) -> CString {
     CString::new(text.replace('\0', " ")).unwrap_or_default()
 }
 
@@ -109,6 +109,17 @@ impl licraft_agent {
         match &self.engine {
             Engine::Checkout(checkout) => Ok(checkout),
             _ => Err(AgentError::invalid("this function", "it needs an agent from licraft_checkout")),
+        }
+    }
+
+    #[cfg(feature = "transport")]
+    pub(crate) fn available(&self) -> Result<Vec<agent::Availability>> {
+        match &self.engine {
+            Engine::Client(client) => client.available(),
+            Engine::Checkout(checkout) => checkout.available(),
+            Engine::Core(..) => {
+                Err(AgentError::invalid("this function", "it needs an agent from licraft_open or licraft_checkout"))
+            }
         }
     }
 
@@ -183,7 +194,7 @@ fn wrong_argument(name: &str, why: &str) -> AgentError {
     AgentError::invalid(format!("the argument `{name}`"), why)
 }
 
-fn is_null(name: &str) -> AgentError {
+pub fn is_null(name: &str) -> AgentError {
     wrong_argument(name, "it is NULL")
 }
 

@@ -5,6 +5,8 @@
 #![allow(non_camel_case_types)]
 
 #[cfg(feature = "transport")]
+mod available;
+#[cfg(feature = "transport")]
 mod checkout;
 mod handle;
 #[cfg(feature = "transport")]

@@ -85,6 +85,9 @@ typedef int32_t licraft_result;
 // The licensing state of a product.
 typedef struct licraft_agent licraft_agent;
 
+// The licenses that the customer owns, at one moment. It never changes, so threads can share it.
+typedef struct licraft_inventory licraft_inventory;
+
 typedef struct licraft_now {
   // Unix time. It can be wrong.
   uint64_t wall_ms;
@@ -113,6 +116,16 @@ typedef struct licraft_action {
   // It may also start later. Then use the connection for nothing else.
   bool tls_or_later;
 } licraft_action;
+
+// A license that the customer owns. Later versions can add members at the end.
+typedef struct licraft_availability {
+  const char *tag;
+  // The name for the user.
+  const char *name;
+  uint64_t owned;
+  // How many a new checkout would get now, without waiting and without overage.
+  uint64_t free;
+} licraft_availability;
 
 // Writes the proxy for `url` into `buffer`, as http://[NAME:PASSWORD@]HOST:PORT with a zero byte, or leaves it empty.
 // It runs in the thread of the call or the checkout, and must not call this library.
@@ -254,10 +267,33 @@ licraft_result licraft_failed(const struct licraft_agent *agent, uint32_t cause,
 // Continues after LICRAFT_WAIT.
 licraft_result licraft_waited(const struct licraft_agent *agent);
 
-// Registers, gets all of `licenses`, and waits up to `wait_ms` for seats and for the server. A thread renews them
-// until licraft_close releases them. If `folder` is NULL, it uses the default directory. A job or run needs none. If a
-// license is counted by run, each checkout holds its own seats, unless it starts while another one of its thread is
-// open. Returns NULL after an error or a denial. The functions of a checkout are not in liblicraft_core.
+// Finds what the customer owns and what is free, in the license files and at the server. It takes no seat, and records
+// no denial. `folder` and `settings` are those of licraft_checkout. Returns NULL after an error. The functions of an
+// inventory are not in liblicraft_core.
+struct licraft_inventory *licraft_available(const char *folder, const char *const *settings);
+
+// The same for a checkout, whose own seats are not free, or for an agent from licraft_open, which reads no license
+// files. It waits for the network.
+struct licraft_inventory *licraft_agent_available(const struct licraft_agent *agent);
+
+// How many of a license a new checkout would get. It is 0 if the customer does not own the license.
+uint64_t licraft_inventory_free_count(const struct licraft_inventory *inventory, const char *tag);
+
+// The license with this index, from 0, or NULL after the last one. It is valid until licraft_inventory_close.
+const struct licraft_availability *licraft_inventory_entry(const struct licraft_inventory *inventory, size_t index);
+
+// Frees the inventory; NULL is allowed.
+void licraft_inventory_close(struct licraft_inventory *inventory);
+
+// The code of this machine, for which a vendor issues a license file. It has 24 characters. Writes and returns as
+// snprintf does. After an error, as on a machine without an ID, it returns 0. This function is not in liblicraft_core.
+size_t licraft_machine_code(char *buffer, size_t size);
+
+// Gets all of `licenses` from the license files of the machine, or else from the server. It registers, and waits up to
+// `wait_ms` for seats and for the server. A thread renews them until licraft_close releases them.
+// If `folder` is NULL, it uses the default directory. A job or run needs none. If a license is counted by run, each
+// checkout holds its own seats, unless it starts while another one of its thread is open.
+// Returns NULL after an error or a denial. The functions of a checkout are not in liblicraft_core.
 struct licraft_agent *licraft_checkout(const char *folder,
                                        const char *const *settings,
                                        const struct licraft_license *licenses,
@@ -288,9 +324,10 @@ licraft_result licraft_checkout_borrow(const struct licraft_agent *agent, uint32
 // Whether a checkout has all its licenses. While a seat is lost, the checkout waits for it again.
 bool licraft_held(const struct licraft_agent *agent);
 
-// What a product without a terminal should show its user, one message on each line: the result of LICRAFT_BORROW, the
-// last day of each grace period, and that no server can be reached while a license is missing. The checkout also
-// writes them to standard error. Writes and returns as snprintf does.
+// What a product without a terminal should show its user, one message on each line: a trial, the last day of a grace
+// period or of a borrowed license, and the result of LICRAFT_BORROW. While a license is missing, it also has the queue
+// position, that no server can be reached, and why a license file does not help. Another thread can call it during a
+// wait. The checkout also writes them to standard error. Writes and returns as snprintf does.
 size_t licraft_notices(const struct licraft_agent *agent, char *buffer, size_t size);
 
 // Releases the licenses of a checkout before licraft_close, which cannot report a failure.

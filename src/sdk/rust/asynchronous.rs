@@ -3,7 +3,7 @@
 use crate::call::RunningCall;
 use crate::folder::write_new;
 use crate::{Client, Clock, LONGEST_SLEEP, LOOK_FOR_SEATS};
-use agent::{Action, AgentError, Call, Event, Failure, LicenseCount, Product, Settings, Setup, Status};
+use agent::{Action, AgentError, Availability, Call, Event, Failure, LicenseCount, Product, Settings, Setup, Status};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -94,6 +94,22 @@ impl Agent {
     #[must_use]
     pub fn grace_notices(&self, licenses: &[LicenseCount]) -> Vec<String> {
         self.client.grace_notices(licenses)
+    }
+
+    /// As [`Client::notices`].
+    #[must_use]
+    pub fn notices(&self, licenses: &[LicenseCount]) -> Vec<String> {
+        self.client.notices(licenses)
+    }
+
+    /// As [`Client::available`].
+    ///
+    /// # Errors
+    /// As [`Client::available`].
+    pub async fn available(&self) -> Result<Vec<Availability>, AgentError> {
+        let client = self.client.clone();
+        let result = tokio::task::spawn_blocking(move || client.available()).await;
+        result.map_err(|error| AgentError::invalid("the query", error))?
     }
 
     /// # Errors

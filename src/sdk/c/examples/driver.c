@@ -38,7 +38,7 @@ static FILE *open_file(const char *path, const char *mode) {
 
 static licraft_agent *agent, *checkout;
 static const char *settings[64];
-static char directory[4096], value[1024], answer[1 << 21];
+static char directory[4096], value[8192], answer[1 << 21];
 
 static void shifted(void *path, licraft_now *now) {
     long long wall, uptime, boot;
@@ -57,8 +57,30 @@ static const char *const causes[] = {
     [LICRAFT_CAUSE_BUSY] = "busy",
 };
 
+static const char *or_default(const char *folder) { return strcmp(folder, "-") ? folder : NULL; }
+
 static licraft_agent *check_out(const licraft_license *counts, size_t length, uint64_t wait_ms) {
-    return licraft_checkout(strcmp(directory, "-") ? directory : NULL, settings, counts, length, wait_ms);
+    return licraft_checkout(or_default(directory), settings, counts, length, wait_ms);
+}
+
+static licraft_result show_inventory(licraft_inventory *inventory) {
+    if (!inventory) return LICRAFT_ERROR;
+    const licraft_availability *entry;
+    for (size_t i = 0; (entry = licraft_inventory_entry(inventory, i)); i++) {
+        size_t used = strlen(value);
+        snprintf(value + used, sizeof value - used, "%s%s=%" PRIu64 "/%" PRIu64, i ? " " : "", entry->tag,
+                 licraft_inventory_free_count(inventory, entry->tag), entry->owned);
+    }
+    licraft_inventory_close(inventory);
+    return LICRAFT_OK;
+}
+
+static void show_notices(void) {
+    licraft_notices(checkout, answer, sizeof answer);
+    for (char *line = strtok(answer, "\n"); line; line = strtok(NULL, "\n")) {
+        size_t used = strlen(value);
+        snprintf(value + used, sizeof value - used, "%s%.2000s", used ? " | " : "", line);
+    }
 }
 
 static licraft_result run(char **words, const licraft_license *counts, size_t length, uint32_t flags) {
@@ -69,6 +91,15 @@ static licraft_result run(char **words, const licraft_license *counts, size_t le
         checkout = check_out(counts, length, strtoull(words[2], NULL, 10));
         return checkout ? LICRAFT_OK : LICRAFT_ERROR;
     }
+    if (IS("checkout-start")) {
+        snprintf(directory, sizeof directory, "%s", words[1]);
+        uint64_t wait_ms = strtoull(words[2], NULL, 10);
+        checkout = licraft_checkout_start(or_default(directory), settings, counts, length, wait_ms);
+        return checkout ? LICRAFT_OK : LICRAFT_ERROR;
+    }
+    if (IS("machine-code")) return licraft_machine_code(value, sizeof value) ? LICRAFT_OK : LICRAFT_ERROR;
+    if (IS("available")) return show_inventory(licraft_available(or_default(words[1]), settings));
+    if (IS("checkout-available")) return show_inventory(licraft_agent_available(checkout));
     if (IS("nested")) {
         licraft_agent *nested = check_out(counts, length, 0);
         if (!nested) return LICRAFT_ERROR;
@@ -81,7 +112,7 @@ static licraft_result run(char **words, const licraft_license *counts, size_t le
         licraft_status(checkout, NULL, answer, sizeof answer);
         strcpy(value, strstr(answer, "\"seat-reclaimed\"") ? "true" : "false");
     }
-    if (IS("notices")) licraft_notices(checkout, value, sizeof value);
+    if (IS("notices")) show_notices();
     if (IS("held")) strcpy(value, licraft_held(checkout) ? "true" : "false");
     if (IS("checkin")) {
         licraft_close(checkout);
@@ -118,17 +149,18 @@ static licraft_result run(char **words, const licraft_license *counts, size_t le
     }
     if (IS("due")) sprintf(value, "%" PRIu64, licraft_due_ms(agent));
     if (IS("place")) sprintf(value, "%" PRIu64, licraft_place(agent));
-    if (IS("count")) sprintf(value, "%" PRIu64, licraft_count(agent, words[1]));
-    if (IS("attribute")) licraft_attribute(agent, words[1], words[2], value, sizeof value);
-    if (IS("license")) licraft_license_status(agent, words[1], words[2], value, sizeof value);
+    const licraft_agent *holder = checkout ? checkout : agent;
+    if (IS("count")) sprintf(value, "%" PRIu64, licraft_count(holder, words[1]));
+    if (IS("attribute")) licraft_attribute(holder, words[1], words[2], value, sizeof value);
+    if (IS("license")) licraft_license_status(holder, words[1], words[2], value, sizeof value);
     if (IS("cause")) strcpy(value, causes[licraft_denial_cause(agent, words[1])]);
     if (IS("error-cause")) strcpy(value, causes[licraft_error_cause()]);
     if (IS("needs-connection")) strcpy(value, licraft_error_needs_connection() ? "true" : "false");
     if (IS("outage")) licraft_status(agent, "outage", value, sizeof value);
-    if (IS("may-restrict")) strcpy(value, licraft_may_restrict(agent) ? "true" : "false");
+    if (IS("may-restrict")) strcpy(value, licraft_may_restrict(holder) ? "true" : "false");
     if (IS("reads-only")) licraft_status(agent, "readsOnly", value, sizeof value);
     if (IS("storage-failure")) licraft_status(agent, "storageFailure", value, sizeof value);
-    if (IS("state")) licraft_status(agent, "state", value, sizeof value);
+    if (IS("state")) licraft_status(holder, "state", value, sizeof value);
     return LICRAFT_OK;
 }
 

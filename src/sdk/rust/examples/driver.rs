@@ -1,7 +1,7 @@
 //! The driver for the conformance run; see `src/sdk/conformance/README.md`.
 
-use licraft_client::{AgentError, Call, Checkout, Client, DenialCause, LicenseCount, Now, Setup, now};
-use std::path::PathBuf;
+use licraft_client::{AgentError, Availability, Call, Checkout, Client, DenialCause, LicenseCount, Now, Setup, now};
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 type Result<T> = std::result::Result<T, Box<dyn std::error::Error>>;
@@ -28,13 +28,15 @@ fn main() -> Result<()> {
         let line = line?;
         let words: Vec<_> = line.split_whitespace().collect();
         let result = match words[..] {
-            ["checkout" | "nested" | "checkout-borrow", ..]
-            | ["notices" | "held" | "ensure" | "idle" | "reclaimed" | "checkin"] => {
+            ["checkout" | "checkout-start" | "nested" | "checkout-borrow", ..]
+            | ["notices" | "held" | "ensure" | "idle" | "reclaimed" | "checkout-available" | "checkin"] => {
                 scoped(&mut checkout, &mut directory, &setup, &words)
             }
+            ["machine-code"] => licraft_client::machine_code().map_err(Into::into),
+            ["available", folder] => inventory(licraft_client::available(given_directory(folder), setup.clone())),
             ["error-cause"] => Ok(cause_name(error_cause)),
             ["needs-connection"] => Ok(needs_connection.to_string()),
-            _ => command(&client, &words),
+            _ => command(&client, checkout.as_ref(), &words),
         };
         match result {
             Ok(value) => println!("ok {value}"),
@@ -52,6 +54,17 @@ fn cause_name(cause: Option<DenialCause>) -> String {
     cause.map_or("", DenialCause::as_str).into()
 }
 
+fn given_directory(word: &str) -> Option<&Path> {
+    (word != "-").then(|| Path::new(word))
+}
+
+fn inventory(licenses: std::result::Result<Vec<Availability>, AgentError>) -> Result<String> {
+    let mut licenses = licenses?;
+    licenses.sort_by(|one, other| one.tag.cmp(&other.tag));
+    let words = licenses.iter().map(|license| format!("{}={}/{}", license.tag, license.free, license.owned));
+    Ok(Vec::from_iter(words).join(" "))
+}
+
 fn scoped(
     checkout: &mut Option<Checkout>,
     directory: &mut Option<PathBuf>,
@@ -59,10 +72,11 @@ fn scoped(
     words: &[&str],
 ) -> Result<String> {
     match words {
-        ["checkout", folder, ms, rest @ ..] => {
-            *directory = (*folder != "-").then(|| PathBuf::from(folder));
+        [verb @ ("checkout" | "checkout-start"), folder, ms, rest @ ..] => {
+            *directory = given_directory(folder).map(Path::to_owned);
+            let open = if *verb == "checkout" { Checkout::new } else { Checkout::start };
             let wait = Duration::from_millis(ms.parse()?);
-            *checkout = Some(Checkout::new(directory.as_deref(), setup.clone(), counts(rest)?, wait)?);
+            *checkout = Some(open(directory.as_deref(), setup.clone(), counts(rest)?, wait)?);
         }
         ["nested", rest @ ..] => {
             drop(Checkout::new(directory.as_deref(), setup.clone(), counts(rest)?, Duration::ZERO)?)
@@ -70,7 +84,8 @@ fn scoped(
         ["held"] => return Ok(checkout.as_ref().is_some_and(Checkout::is_held).to_string()),
         ["ensure"] => checkout.as_ref().ok_or("no checkout")?.ensure()?,
         ["checkout-borrow", days] => checkout.as_ref().ok_or("no checkout")?.borrow(days.parse()?)?,
-        ["notices"] => return Ok(checkout.as_ref().ok_or("no checkout")?.notices().join(" ")),
+        ["notices"] => return Ok(checkout.as_ref().ok_or("no checkout")?.notices().join(" | ")),
+        ["checkout-available"] => return inventory(checkout.as_ref().ok_or("no checkout")?.available()),
         ["idle"] => checkout.as_ref().ok_or("no checkout")?.idle(),
         ["reclaimed"] => {
             let denials = checkout.as_ref().ok_or("no checkout")?.status().refused;
@@ -81,7 +96,8 @@ fn scoped(
     Ok(String::new())
 }
 
-fn command(client: &Client, words: &[&str]) -> Result<String> {
+fn command(client: &Client, checkout: Option<&Checkout>, words: &[&str]) -> Result<String> {
+    let holdings = || checkout.map_or_else(|| client.status(), Checkout::status);
     Ok(match words {
         ["due"] => client.due_in().as_millis().to_string(),
         ["place"] => client.status().place.unwrap_or_default().to_string(),
@@ -90,15 +106,15 @@ fn command(client: &Client, words: &[&str]) -> Result<String> {
             join(client, counts(rest)?, Duration::from_millis(ms.parse()?)).map(|()| String::new())?
         }
         ["outage"] => client.status().outage.unwrap_or_default(),
-        ["state"] => client.status().state.into(),
+        ["state"] => holdings().state.into(),
         ["reads-only"] => client.status().reads_only.to_string(),
         ["storage-failure"] => client.status().storage_failure.unwrap_or_default(),
-        ["count", tag] => client.status().count(tag).to_string(),
-        ["attribute", tag, name] => client.status().attribute(tag, name).unwrap_or_default().into(),
+        ["count", tag] => holdings().count(tag).to_string(),
+        ["attribute", tag, name] => holdings().attribute(tag, name).unwrap_or_default().into(),
         ["cause", tag] => cause_name(client.status().denial_cause(tag)),
-        ["may-restrict"] => client.status().may_restrict.to_string(),
+        ["may-restrict"] => holdings().may_restrict.to_string(),
         ["license", tag, member] => {
-            let line = serde_json::json!(client.status().licenses.iter().find(|line| line.tag == *tag));
+            let line = serde_json::json!(holdings().licenses.iter().find(|line| line.tag == *tag));
             line[member].as_str().unwrap_or_default().into()
         }
         ["export", file, rest @ ..] => std::fs::write(file, client.export(call(rest)?)?).map(|()| String::new())?,
