@@ -112,14 +112,18 @@ impl Checkout {
         let scope = setup.scope.get_or_insert_with(scope_of_thread).clone();
         setup.local.run.must_remember_server = setup.connection.is_some();
         setup.local.run.licenses = licenses.iter().filter(|license| license.count > 0).cloned().collect();
-        // The agent then stays in memory, and never registers.
-        setup.ephemeral |= files.has_all();
-        choose_connection(&mut setup, folder)?;
+        if !files.has_all() {
+            choose_connection(&mut setup, folder)?;
+        }
         add_defaults(&mut setup);
         let is_job = setup.ephemeral;
         let has_token = setup.connection.is_some();
         let server_wait = setup.server_wait_ms.map_or(Duration::MAX, Duration::from_millis);
-        let client = Client::open_with(folder.unwrap_or(Path::new("")), setup)?;
+        let client = if files.has_all() {
+            Client::without_server(setup)?
+        } else {
+            Client::open_with(folder.unwrap_or(Path::new("")), setup)?
+        };
         client.transport.lock().may_start_threads = true;
         let patience = wait.max(Duration::from_millis(client.inner.lock().core.timeout_ms));
         let holder = Arc::new(Holder {

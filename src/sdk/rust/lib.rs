@@ -187,8 +187,21 @@ impl Client {
         } else {
             Placement::open(folder, setup, &clock).map(|(placement, opened)| (Some(placement.into()), opened))?
         };
+        Ok(Self::new(opened, placement, seat_files, clock))
+    }
+
+    /// For a checkout that license files serve. It reads no variable, and looks up no name: that could use the network.
+    fn without_server(mut setup: Setup) -> Result<Self, AgentError> {
+        setup.ephemeral = true;
+        let core = Core::open_with(None, setup, now())?;
+        let opened =
+            Opened { sharing: None, core, transport: Transport::default(), connections: Connections::default() };
+        Ok(Self::new(opened, None, SeatFiles::default(), Box::new(now)))
+    }
+
+    fn new(opened: Opened, placement: Option<Mutex<Placement>>, seat_files: SeatFiles, clock: Clock) -> Self {
         let Opened { sharing, core, transport, connections } = opened;
-        Ok(Self {
+        Self {
             inner: Inner { core, sharing, seat_files, clock }.into(),
             transport: transport.into(),
             calling: Mutex::default(),
@@ -196,7 +209,7 @@ impl Client {
             interrupt: Interrupt::default(),
             placement,
             connections,
-        })
+        }
     }
 
     /// Opens a job: see [`Setup::ephemeral`].

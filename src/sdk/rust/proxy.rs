@@ -30,7 +30,7 @@ pub(super) enum Exception {
 impl Proxy {
     pub fn choose(setting: Option<&str>) -> Result<Option<Self>, AgentError> {
         if let Some(text) = setting {
-            let address = Address::parse(text, "http", 80).ok_or_else(|| AgentError::invalid("the proxy", EXPECTED))?;
+            let address = parse(text).ok_or_else(|| AgentError::invalid("the proxy", EXPECTED))?;
             return Ok(Some(Self { address, exceptions: Vec::new() }));
         }
         let text = variable(VARIABLE);
@@ -59,7 +59,7 @@ impl Exception {
     }
 }
 
-/// Reads a proxy from the environment.
+/// Reads the URL of a proxy.
 pub(super) fn parse(text: &str) -> Option<Address> {
     // After an unescaped `/` in a password, the start of the login would be taken for the host.
     if text.trim_end_matches('/').replacen("://", "", 1).contains(['/', '?', '#']) {

@@ -10,7 +10,12 @@ use agent::message::PATHS;
 use agent::{AgentError, Core, Failure, Request};
 use rustls::CertificateError::{ExpiredContext, NotValidForName, NotValidForNameContext, NotValidYetContext};
 use std::io::{self, ErrorKind};
+use std::time::{Duration, Instant};
 
+/// How long a login is not sent again to a proxy that has refused it. Repeated failures lock an account.
+const SPARE_LOGIN: Duration = Duration::from_secs(15 * 60);
+
+#[derive(Default)]
 pub(super) struct Transport {
     /// The CA and the proxy as they were given.
     settings: (String, Option<String>),
@@ -22,6 +27,8 @@ pub(super) struct Transport {
     pub experience: Experience,
     /// A URL that the direct way does not reach, and the company's proxy that has led there.
     fallback: Option<(String, Address)>,
+    /// When and why the company's proxy has turned down a request with a login.
+    refusal: Option<(Instant, String)>,
     has_reached_server: bool,
     is_job: bool,
     /// See [`crate::socket::resolve`].
@@ -102,13 +109,9 @@ impl Transport {
             settings,
             verifier: Verifier::new(ca)?,
             proxy,
-            kept: None,
             urls: core.urls(),
-            experience: Experience::default(),
-            fallback: None,
-            has_reached_server: false,
             is_job: core.is_batch_job(),
-            may_start_threads: false,
+            ..Self::default()
         })
     }
 
@@ -177,6 +180,9 @@ impl Transport {
                 let Setback { failure, why } = setback.through(proxy);
                 // The server may only be restarting. Nobody has chosen this proxy, so it must not end a wait for that.
                 let waits = failure == Failure::Mismatch && (self.has_reached_server || self.is_job);
+                if waits && proxy.login.is_some() {
+                    self.refusal = Some((Instant::now(), why.clone()));
+                }
                 let failure = if waits || failure == Failure::Network { direct.failure } else { failure };
                 Err(Setback { failure, why: format!("{}, and {why}", direct.why) })
             }
@@ -189,6 +195,9 @@ impl Transport {
         if direct.failure == Failure::Dates || is_exempt || self.experience.expects_direct_way(&target.url, &self.urls)
         {
             return Err(direct);
+        }
+        if let Some((_, why)) = self.refusal.as_ref().filter(|(at, _)| at.elapsed() < SPARE_LOGIN) {
+            return Err(Setback { why: format!("{}, and {why}", direct.why), ..direct });
         }
         match Fallback::find(&target.server.host, &target.url, is_public) {
             Fallback::None => Err(direct),
