@@ -2,6 +2,7 @@
 
 use super::need_sdks;
 use super::pins::{AGENTS, all_ok, driver};
+use std::process::Command;
 use std::time::{Duration, Instant};
 use testkit::pins::{FIRST_DAY, Site};
 
@@ -36,4 +37,16 @@ fn a_cancelled_wait_takes_nothing_and_a_second_process_waits_with_the_first() {
         });
         assert_eq!(["count SEAT", "request"].map(|line| second.ask(line)), ["ok 2", "ok"], "{name}");
     }
+}
+
+#[test]
+fn python_shows_what_is_free_and_prints_its_queue_position_once() {
+    need_sdks();
+    let site = super::runs::site();
+    let mut product = Command::new("target/sdk/venv/bin/python");
+    product.arg("tests/suites/agents/notices.py").arg(site.path("product"));
+    let output = product.env("LICRAFT_CONNECTION", site.fill("$token.connection")).output().unwrap();
+    let printed = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "{printed}");
+    assert_eq!(printed.matches("position 1").count(), 1, "{printed}");
 }

@@ -2,7 +2,7 @@
 
 import asyncio
 import sys
-from contextlib import AsyncExitStack
+from contextlib import AsyncExitStack, suppress
 from pathlib import Path
 from typing import Any
 
@@ -18,6 +18,8 @@ for flag in settings.keys() & {"enforce", "send_login_name", "send_host_name"}:
 checkout_options: dict[str, Any] = settings | {"timeout": timeout, "server_wait": server_wait}
 scope = AsyncExitStack()
 checkouts: list[licraft.Checkout] = []
+# The result of `checkout-start`, until `ensure` or `checkin` takes it.
+entering: list[asyncio.Task[licraft.Checkout]] = []
 errors: list[licraft.Error] = []
 
 
@@ -26,20 +28,49 @@ def shift(now: licraft.Now) -> None:
     now.wall_ms, now.uptime_ms, now.boot = now.wall_ms + wall, now.uptime_ms + uptime, now.boot + boot
 
 
+def directory(word: str) -> str:
+    return "" if word == "-" else word
+
+
+def inventory(licenses: dict[str, licraft.Availability]) -> str:
+    return " ".join(f"{tag}={one.free}/{one.owned}" for tag, one in sorted(licenses.items()))
+
+
+def holder(agent: licraft.AsyncAgent) -> licraft.Checkout | licraft.AsyncAgent:
+    """The checkout while one is open. Only then does it have a status."""
+    with suppress(IndexError, ValueError):
+        checkouts[-1].status()
+        return checkouts[-1]
+    return agent
+
+
 async def command(agent: licraft.AsyncAgent, words: list[str]) -> object:
     counts = {tag: int(count) for tag, count in (word.split("=") for word in words if "=" in word)}
     match words:
         case ["register", *rest]:
             await agent.register(*rest)
         case ["checkout", folder, ms, *_]:
-            checkout_options["folder"] = "" if folder == "-" else folder
+            checkout_options["folder"] = directory(folder)
             checkout = licraft.Checkout(counts, wait=int(ms) / 1000, **checkout_options)
             checkouts.append(await scope.enter_async_context(checkout))
+        case ["checkout-start", folder, ms, *_]:
+            checkout_options["folder"] = directory(folder)
+            checkouts.append(licraft.Checkout(counts, wait=int(ms) / 1000, **checkout_options))
+            entering.append(asyncio.create_task(scope.enter_async_context(checkouts[-1])))
+            # The task runs until it has to wait.
+            await asyncio.sleep(0)
+        case ["machine-code"]:
+            return licraft.machine_code()
+        case ["available", folder]:
+            options = {name: value for name, value in checkout_options.items() if name != "folder"}
+            return inventory(licraft.available(directory(folder), **options))
+        case ["checkout-available"]:
+            return inventory(checkouts[-1].available())
         case ["nested", *_]:
             async with licraft.Checkout(counts, wait=0, **checkout_options):
                 pass
         case ["ensure"]:
-            await checkouts[-1].ensure_async()
+            await (entering.pop() if entering else checkouts[-1].ensure_async())
         case ["checkout-borrow", days]:
             checkouts[-1].borrow(int(days))
         case ["idle"]:
@@ -47,10 +78,14 @@ async def command(agent: licraft.AsyncAgent, words: list[str]) -> object:
         case ["reclaimed"]:
             return str(any(one.code == "seat-reclaimed" for one in checkouts[-1].status().refused.values())).lower()
         case ["notices"]:
-            return " ".join(checkouts[-1].notices())
+            return " | ".join(checkouts[-1].notices())
         case ["held"]:
             return str(checkouts[-1].held()).lower()
         case ["checkin"]:
+            for task in entering:
+                task.cancel()
+            await asyncio.gather(*entering, return_exceptions=True)
+            entering.clear()
             await scope.aclose()
         case ["request", *_]:
             await agent.request(counts)
@@ -95,12 +130,12 @@ async def command(agent: licraft.AsyncAgent, words: list[str]) -> object:
         case ["due"]:
             return round(agent.due() * 1000)
         case ["count", tag]:
-            return agent.count(tag)
-        case ["attribute", tag, name] if line := agent.status().licenses.get(tag):
+            return holder(agent).count(tag)
+        case ["attribute", tag, name] if line := holder(agent).status().licenses.get(tag):
             return line.attributes.get(name, "")
-        case ["license", tag, "status"] if line := agent.status().licenses.get(tag):
+        case ["license", tag, "status"] if line := holder(agent).status().licenses.get(tag):
             return line.status
-        case ["license", tag, member] if line := agent.status().licenses.get(tag):
+        case ["license", tag, member] if line := holder(agent).status().licenses.get(tag):
             date = line.paid_until if member == "paidUntil" else line.valid_until
             return f"{date:%Y-%m-%dT%H:%M:%SZ}" if date else ""
         case ["cause", tag] if denial := agent.status().refused.get(tag):
@@ -112,13 +147,13 @@ async def command(agent: licraft.AsyncAgent, words: list[str]) -> object:
         case ["outage"]:
             return agent.status().outage or ""
         case ["may-restrict"]:
-            return str(agent.status().may_restrict).lower()
+            return str(holder(agent).status().may_restrict).lower()
         case ["reads-only"]:
             return str(agent.status().reads_only).lower()
         case ["storage-failure"]:
             return agent.status().storage_failure or ""
         case ["state"]:
-            return agent.status().state
+            return holder(agent).status().state
     return ""
 
 

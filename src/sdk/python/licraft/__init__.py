@@ -7,17 +7,30 @@ from typing import TYPE_CHECKING
 
 from ._agent import Agent
 from ._async import AsyncAgent
-from ._checkout import Checkout
-from ._native import DenialCause, Error, Now
+from ._checkout import Checkout, available
+from ._native import DenialCause, Error, Now, machine_code
 
-__all__ = ["Agent", "AsyncAgent", "Checkout", "DenialCause", "Error", "License", "Now", "Refusal", "Status"]
+__all__ = [
+    "Agent",
+    "AsyncAgent",
+    "Availability",
+    "Checkout",
+    "DenialCause",
+    "Error",
+    "License",
+    "Now",
+    "Refusal",
+    "Status",
+    "available",
+    "machine_code",
+]
 
 if TYPE_CHECKING:
-    from ._status import License, Refusal, Status
+    from ._status import Availability, License, Refusal, Status
 else:
 
     def __getattr__(name):
-        if name not in ("License", "Refusal", "Status"):
+        if name not in ("Availability", "License", "Refusal", "Status"):
             raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
         from . import _status
 

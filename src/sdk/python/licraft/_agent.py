@@ -8,7 +8,7 @@ import weakref
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from ctypes import create_string_buffer, string_at
-from typing import TYPE_CHECKING, Any, Self
+from typing import TYPE_CHECKING, Any, Self, TypeVar
 
 from ._native import (
     BY_FILE,
@@ -29,7 +29,10 @@ from ._native import (
 )
 
 if TYPE_CHECKING:
-    from ._status import Status
+    from ._status import Availability, Status
+
+T = TypeVar("T")
+FLAGS = ("enforce", "ephemeral", "require_proof", "send_host_name", "send_login_name")
 
 
 def warn(message: str, *args: object) -> None:
@@ -38,11 +41,11 @@ def warn(message: str, *args: object) -> None:
     logging.getLogger("licraft").warning(message, *args, stacklevel=2)
 
 
-def interruptibly(call: Callable[[], bytes]) -> bytes:
+def interruptibly(call: Callable[[], T]) -> T:
     """Keeps the main thread free for signals. If a handler raises, `call` finishes in the background."""
     if threading.current_thread() is not threading.main_thread() or sys.is_finalizing():
         return call()
-    outcomes: list[bytes | BaseException] = []
+    outcomes: list[T | BaseException] = []
 
     def work() -> None:
         try:
@@ -62,6 +65,37 @@ def interruptibly(call: Callable[[], bytes]) -> bytes:
     if isinstance(outcome, BaseException):
         raise outcome
     return outcome
+
+
+def encode_settings(given: Mapping[str, Any]) -> list[bytes]:
+    """The keyword arguments of an agent, as the NAME=VALUE of the library."""
+
+    def encode(name: str, value: Any) -> str:
+        if name == "timeout":
+            return f"timeout_ms={int(value * 1000)}"
+        if name == "server_wait":
+            return f"server_wait_ms={milliseconds(value)}"
+        if name in FLAGS:
+            return f"{name}={'true' if value else 'false'}"
+        return f"{name}={value if isinstance(value, str) else ','.join(value)}"
+
+    return [text(name, encode(name, value)) for name, value in given.items() if value is not None]
+
+
+def take_inventory(inventory: object) -> dict[str, Availability]:
+    """Copies and frees a licraft_inventory. It must run in the thread that got it, which has the error."""
+    if not inventory:
+        raise last_error()
+    try:
+        from ._status import Availability
+
+        licenses: list[Availability] = []
+        while pointer := functions["inventory_entry"](inventory, len(licenses)):
+            entry = pointer.contents
+            licenses.append(Availability(entry.tag.decode(), entry.name.decode(), entry.owned, entry.free))
+        return {one.tag: one for one in licenses}
+    finally:
+        functions["inventory_close"](inventory)
 
 
 def _expand_home(folder: str) -> str:
@@ -104,20 +138,13 @@ class Agent:
         send_login_name: bool | None = None,
         send_host_name: bool | None = None,
     ) -> None:
-        given: dict[str, Sequence[str] | None] = {
+        settings = encode_settings({
             "pid": pid, "sn": sn, "product_type": product_type, "software_version": software_version,
             "url": url, "ca": ca, "root": root, "proxy": proxy, "host_name": host_name, "user": user, "label": label,
-            "devices": devices, "device": device, "timeout_ms": str(int(timeout * 1000)),
-            "require_proof": "true" if require_proof else "false", "release_date": release_date,
-            "ephemeral": "true" if ephemeral else "false", "connection": connection,
-        }
-        flags = {"enforce": enforce, "send_login_name": send_login_name, "send_host_name": send_host_name}
-        given |= {name: str(bool(flag)).lower() for name, flag in flags.items() if flag is not None}
-        settings = [
-            text(name, f"{name}={value if isinstance(value, str) else ','.join(value)}")
-            for name, value in given.items()
-            if value is not None
-        ]
+            "devices": devices, "device": device, "timeout": timeout, "require_proof": require_proof,
+            "release_date": release_date, "ephemeral": ephemeral, "connection": connection, "enforce": enforce,
+            "send_login_name": send_login_name, "send_host_name": send_host_name,
+        })
         self._clock = Clock(lambda _, now: clock(now.contents)) if clock else Clock(0)
         # A signal handler can call while its thread has a lock.
         self._calling, self._reading, self._process = threading.RLock(), threading.RLock(), os.getpid()
@@ -167,6 +194,17 @@ class Agent:
         while (size := self._read("status", None, buffer, len(buffer))) >= len(buffer):
             buffer = create_string_buffer(2 * size)
         return Status(**values(Status, json.loads(buffer.value)))
+
+    def available(self) -> dict[str, Availability]:
+        """Asks the server what the customer owns and what is free, by tag. It takes no seat, and records no denial."""
+
+        def query() -> dict[str, Availability]:
+            with self._in_library:
+                return take_inventory(self._native("agent_available"))
+
+        self._check()
+        with self._calling:
+            return interruptibly(query)
 
     def due(self) -> float:
         """The seconds until `maintain` has something to do."""

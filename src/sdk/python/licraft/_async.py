@@ -17,6 +17,7 @@ class AsyncAgent:
         # One thread keeps the calls in order.
         self._worker = ThreadPoolExecutor(1, "licraft")
         self.count, self.status, self.due = agent.count, agent.status, agent.due
+        self.available = self._awaitable(agent.available)
         self.register = self._awaitable(agent.register)
         self.request = self._awaitable(agent.request)
         self.queue = self._awaitable(agent.queue)

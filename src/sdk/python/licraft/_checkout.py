@@ -9,11 +9,11 @@ from contextlib import suppress
 from ctypes import create_string_buffer
 from typing import TYPE_CHECKING, Self, TypedDict, Unpack
 
-from ._agent import Agent, warn
-from ._native import ERROR, POLL_MS, WAIT, Error, counts, functions, last_error, milliseconds, number, strings
+from ._agent import Agent, encode_settings, interruptibly, take_inventory, warn
+from ._native import ERROR, POLL_MS, WAIT, Error, counts, functions, last_error, milliseconds, number, strings, text
 
 if TYPE_CHECKING:
-    from ._status import Status
+    from ._status import Availability, Status
 
 
 class Options(TypedDict, total=False):
@@ -35,6 +35,25 @@ class Options(TypedDict, total=False):
     send_login_name: bool
     send_host_name: bool
     timeout: float
+
+
+def available(
+    folder: str | os.PathLike[str] = "",
+    *,
+    pid: str,
+    software_version: str,
+    server_wait: float = math.inf,
+    **options: Unpack[Options],
+) -> dict[str, Availability]:
+    """What the customer owns and what is free, by tag, from the license files and from the server.
+
+    It takes the settings of a `Checkout`, but takes no seat and records no denial. It waits for a server up to
+    `timeout` seconds, or `server_wait` if that is shorter.
+    """
+    directory = text("folder", os.path.expanduser(folder))
+    given = {"pid": pid, "software_version": software_version, "server_wait": server_wait, **options}
+    settings = strings(encode_settings(given))
+    return interruptibly(lambda: take_inventory(functions["available"](directory or None, settings)))
 
 
 def has_log_handler() -> bool:
@@ -70,28 +89,35 @@ class Holder(Agent):
         options: Options,
     ) -> None:
         self._has_logged = False
+        # A poll blocks, so it has a lock of its own. Otherwise, other threads could not read during a wait.
+        self._polling = threading.RLock()
         # While this refers to them, no other thread or task can get the same `id`.
         self._owners = thread_and_task()
         # A checkout is nested in one whose scope is a prefix of its own.
         scope = "".join(f"{id(owner)}/" for owner in self._owners)
-        self._settings = [f"server_wait_ms={milliseconds(server_wait)}".encode(), f"scope={scope}".encode()]
+        self._settings = encode_settings({"server_wait": server_wait, "scope": scope})
         self._request = (*counts(licenses), milliseconds(wait))
         super().__init__(folder, pid=pid, software_version=version, **options)
 
     def _open(self, folder: bytes, settings: list[bytes]) -> object:
         return functions["checkout_start"](folder or None, strings([*settings, *self._settings]), *self._request)
 
+    def close(self) -> None:
+        if os.getpid() == self._process:
+            with self._calling, self._polling:
+                super().close()
+
     def poll(self, timeout_ms: int) -> bool:
-        result = self._read("checkout_poll", timeout_ms)
+        self._check()
+        with self._polling:
+            result: int = self._native("checkout_poll", timeout_ms)
         if result == ERROR:
             raise last_error()
-        if result == WAIT and not self._has_logged:
-            status = self.status()
-            cause = f"queue position {status.place} for now" if status.place else status.outage
-            self._has_logged = bool(cause)
+        if result == WAIT and not self._has_logged and (outage := self.status().outage):
+            self._has_logged = True
             # The library has printed the outage, and without a handler, the log would print it again.
-            if status.place or (cause and has_log_handler()):
-                warn("waiting for a license: %s", cause)
+            if has_log_handler():
+                warn("waiting for a license: %s", outage)
         return result != WAIT
 
     def borrow_held(self, days: int) -> None:
@@ -120,6 +146,8 @@ class Holder(Agent):
 
 class Checkout:
     """Holds `licenses` within `with` or `async with`: it registers, waits up to `wait` seconds, renews and releases.
+
+    It takes a license from the license files of the machine if they cover it, and otherwise from the server.
 
     It gives up earlier if no server has responded for `server_wait` seconds. `folder` has a default for each product,
     user and host, and a job or run needs none. The default of `connection` is LICRAFT_CONNECTION. A denial raises
@@ -213,8 +241,22 @@ class Checkout:
         return self._started().status()
 
     def notices(self) -> list[str]:
-        """What a product without a terminal should show: the result of LICRAFT_BORROW, a grace period, an outage."""
-        return self._started().notices()
+        """What a product without a terminal should show, such as a trial, a grace period or the queue position.
+
+        Another thread or task can call it while the checkout waits. Outside `with`, the list is empty.
+        """
+        # The other thread can end the checkout at any moment.
+        holder = self._holder
+        try:
+            return holder.notices() if holder else []
+        except ValueError:
+            if holder is self._holder:
+                raise
+            return []
+
+    def available(self) -> dict[str, Availability]:
+        """As `licraft.available`. The seats of this checkout are not free."""
+        return self._started().available()
 
     def _started(self) -> Holder:
         if not self._holder:

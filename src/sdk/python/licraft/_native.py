@@ -15,6 +15,7 @@ from ctypes import (
     c_uint32,
     c_uint64,
     c_void_p,
+    create_string_buffer,
 )
 from enum import StrEnum
 from typing import Any
@@ -74,6 +75,10 @@ class Count(Structure):
     _fields_ = [("tag", c_char_p), ("count", c_uint64)]
 
 
+class InventoryEntry(Structure):
+    _fields_ = [("tag", c_char_p), ("name", c_char_p), ("owned", c_uint64), ("free", c_uint64)]
+
+
 class Action(Structure):
     _fields_ = [("data", c_void_p), ("size", c_size_t)]
 
@@ -91,6 +96,11 @@ SIGNATURES: dict[str, list[Any]] = {
     "idle": [c_int32, c_void_p],
     "notices": [c_size_t, c_void_p, c_char_p, c_size_t],
     "checkin": [c_int32, c_void_p],
+    "available": [c_void_p, c_char_p, POINTER(c_char_p)],
+    "agent_available": [c_void_p, c_void_p],
+    "inventory_entry": [POINTER(InventoryEntry), c_void_p, c_size_t],
+    "inventory_close": [None, c_void_p],
+    "machine_code": [c_size_t, c_char_p, c_size_t],
     "waiting": [c_bool, c_void_p],
     "close": [None, c_void_p],
     "error_code": [c_char_p],
@@ -123,6 +133,14 @@ def last_error() -> Error:
     error = Error(functions["error_code"]().decode(), functions["error_text"]().decode(), cause)
     error.needs_connection = functions["error_needs_connection"]()
     return error
+
+
+def machine_code() -> str:
+    """The code of this machine, for which a vendor issues a license file. It raises `Error` without a machine ID."""
+    buffer = create_string_buffer(64)
+    if not functions["machine_code"](buffer, len(buffer)):
+        raise last_error()
+    return buffer.value.decode()
 
 
 def text(name: str, value: str) -> bytes:

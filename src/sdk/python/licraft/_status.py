@@ -9,6 +9,16 @@ from ._native import DenialCause
 
 
 @dataclass(frozen=True)
+class Availability:
+    """A license that the customer owns. A new checkout would get `free` now, without waiting and without overage."""
+
+    tag: str
+    name: str
+    owned: int
+    free: int
+
+
+@dataclass(frozen=True)
 class License:
     name: str
     count: int
