@@ -30,7 +30,7 @@ fn cancellation_disposal_and_events_are_safe() {
     let site = site();
     let connection = site.fill("$token.connection");
     let report = sh(&format!("{HOST} target/sdk/dotnet/bin/Tests/release/Tests.dll '{connection}'"));
-    assert!(report.contains("Passed: 15."), "{report}");
+    assert!(report.contains("Passed: 18."), "{report}");
 }
 
 #[test]
@@ -87,7 +87,7 @@ fn conforms_under_wine() {
     let dotnet = format!("{host} {out}/dotnet/bin");
 
     let report = sh(&format!("tests/suites/agents/with-wine {dotnet}/Tests/release/Tests.dll"));
-    assert!(report.contains("Passed: 7."), "{report}");
+    assert!(report.contains("Passed: 8."), "{report}");
 
     let suite = format!("'{}' agent conformance --skip {}", program(), super::systems::ONLY_LINUX);
     let report = sh(&format!("tests/suites/agents/with-wine {suite} -- {dotnet}/Driver/release/Driver.dll"));

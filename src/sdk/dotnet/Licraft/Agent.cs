@@ -46,6 +46,13 @@ public sealed class Agent : IDisposable, IAsyncDisposable
     /// <summary>Returns the current status.</summary>
     public AgentStatus GetStatus() => Handle.GetStatus();
 
+    /// <summary>
+    /// Asks the server what the customer owns and what is free, by tag. This takes no seat, and records no denial.
+    /// </summary>
+    /// <param name="cancellationToken">Stops waiting for the call.</param>
+    public Task<IReadOnlyDictionary<string, Availability>> GetAvailableAsync(
+        CancellationToken cancellationToken = default) => TakeTurnAsync(_agent.GetAvailable, cancellationToken);
+
     /// <summary>Registers the product. A repeat with the same token gives the same instance.</summary>
     /// <param name="token">The registration token. Defaults to that of the connection string.</param>
     /// <param name="newKey">Whether to replace the product's key.</param>

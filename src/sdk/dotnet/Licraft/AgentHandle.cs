@@ -123,6 +123,10 @@ internal sealed class AgentHandle() : SafeHandleZeroOrMinusOneIsInvalid(ownsHand
         return json.IsEmpty ? throw Native.LastError() : AgentStatus.Parse(json);
     }
 
+    /// <summary>Waits for the network.</summary>
+    public IReadOnlyDictionary<string, Availability> GetAvailable() =>
+        Read(agent => Availability.Take(Native.licraft_agent_available(agent)));
+
     /// <summary>Calls a function that writes and returns as snprintf does.</summary>
     public ReadOnlyMemory<byte> ReadText(Func<AgentHandle, byte[], nuint, nuint> function)
     {

@@ -3,8 +3,8 @@ using System.Text;
 namespace Licraft;
 
 /// <summary>
-/// Licenses that are held until this is disposed. A checkout registers the product, waits for free seats, and renews
-/// them in the background. Threads can share it.
+/// Licenses that are held until this is disposed. A checkout takes them from the license files of the machine, or else
+/// it registers the product, waits for free seats, and renews them in the background. Threads can share it.
 /// </summary>
 /// <remarks>
 /// <para>
@@ -16,7 +16,7 @@ namespace Licraft;
 /// their lease expires.
 /// </para>
 /// </remarks>
-public sealed class Checkout : IDisposable, IAsyncDisposable
+public sealed partial class Checkout : IDisposable, IAsyncDisposable
 {
     /// <summary>A wait looks for its result often at first, because a free seat comes within milliseconds.</summary>
     private static readonly TimeSpan s_firstPause = TimeSpan.FromMilliseconds(5);
@@ -27,6 +27,7 @@ public sealed class Checkout : IDisposable, IAsyncDisposable
     private readonly RunScope _scope;
     private readonly IProgress<AgentStatus>? _progress;
     private readonly Lazy<Task> _release;
+    private volatile bool _isAcquired;
     private volatile bool _isDisposed;
 
     private Checkout(AgentHandle agent, RunScope scope, IProgress<AgentStatus>? progress)
@@ -35,6 +36,7 @@ public sealed class Checkout : IDisposable, IAsyncDisposable
         _scope = scope;
         _progress = progress;
         _release = new Lazy<Task>(() => Background.Run(CheckIn));
+        _ = WatchAsync();
     }
 
     /// <summary>
@@ -94,6 +96,22 @@ public sealed class Checkout : IDisposable, IAsyncDisposable
     }
 
     /// <summary>
+    /// Starts to get all of these licenses, and returns without waiting for the server, so that the product can show
+    /// <see cref="GetNotices"/> during the wait. <see cref="EnsureAsync"/> has the result. Dispose the checkout even if
+    /// that fails.
+    /// </summary>
+    /// <param name="licenses">The count for each tag.</param>
+    /// <param name="options">The product's settings.</param>
+    /// <exception cref="LicraftException">A setting is wrong, or the state can be neither read nor created.</exception>
+    public static Checkout Start(IReadOnlyDictionary<string, long> licenses, CheckoutOptions options)
+    {
+        ArgumentNullException.ThrowIfNull(options);
+        var counts = new LicenseCounts(licenses);
+        var scope = RunScope.Enter();
+        return new Checkout(AgentHandle.StartCheckout(counts, options, scope), scope, options.WaitProgress);
+    }
+
+    /// <summary>
     /// Returns immediately while the licenses are held. It ends <see cref="Idle"/>, and waits for a lost or reclaimed
     /// seat.
     /// </summary>
@@ -116,6 +134,11 @@ public sealed class Checkout : IDisposable, IAsyncDisposable
                 _progress?.Report(status);
             }
             await Task.Delay(pause, cancellationToken).ConfigureAwait(false);
+        }
+        if (!_isAcquired)
+        {
+            _isAcquired = true;
+            _scope.Open();
         }
     }
 
@@ -167,9 +190,10 @@ public sealed class Checkout : IDisposable, IAsyncDisposable
     }
 
     /// <summary>
-    /// Returns what a product without a console should show its user: the result of <c>LICRAFT_BORROW</c>, the last
-    /// day of each grace period, and that no server can be reached while a license is missing. The checkout also
-    /// writes these messages to standard error.
+    /// Returns what a product without a console should show its user: a trial, the last day of a grace period or of a
+    /// borrowed license, and the result of <c>LICRAFT_BORROW</c>. While a license is missing, it also has the queue
+    /// position, that no server can be reached, and why a license file does not help. The checkout also writes these
+    /// messages to standard error.
     /// </summary>
     public IReadOnlyList<string> GetNotices()
     {
@@ -221,8 +245,6 @@ public sealed class Checkout : IDisposable, IAsyncDisposable
             await Background.AwaitCleanupAsync(release).ConfigureAwait(false);
             throw;
         }
-        scope.Open();
-        _ = checkout.WatchAsync();
         return checkout;
     }
 
@@ -251,7 +273,7 @@ public sealed class Checkout : IDisposable, IAsyncDisposable
         while (!_isDisposed)
         {
             await Task.Delay(s_watchInterval).ConfigureAwait(false);
-            if (HeldChanged is not null && IsHeld != wasHeld && !_isDisposed)
+            if (_isAcquired && HeldChanged is not null && IsHeld != wasHeld && !_isDisposed)
             {
                 wasHeld = !wasHeld;
                 Background.Raise(HeldChanged, this, new HeldChangedEventArgs(wasHeld));

@@ -32,6 +32,10 @@ internal static unsafe partial class Native
     [StructLayout(LayoutKind.Sequential)]
     public readonly record struct License(nint Tag, ulong Count);
 
+    /// <summary>The first members of licraft_availability.</summary>
+    [StructLayout(LayoutKind.Sequential)]
+    public readonly record struct InventoryEntry(nint Tag, nint Name, ulong Owned, ulong Free);
+
     /// <summary>The first members of licraft_action.</summary>
     [StructLayout(LayoutKind.Sequential)]
     public readonly record struct Action(nint Data, nuint Size);
@@ -143,6 +147,21 @@ internal static unsafe partial class Native
 
     [LibraryImport(Library)]
     public static partial Result licraft_checkin(AgentHandle agent);
+
+    [LibraryImport(Library, StringMarshalling = Utf8)]
+    public static partial nint licraft_available(string? folder, string?[] settings);
+
+    [LibraryImport(Library)]
+    public static partial nint licraft_agent_available(AgentHandle agent);
+
+    [LibraryImport(Library)]
+    public static partial InventoryEntry* licraft_inventory_entry(nint inventory, nuint index);
+
+    [LibraryImport(Library)]
+    public static partial void licraft_inventory_close(nint inventory);
+
+    [LibraryImport(Library)]
+    public static partial nuint licraft_machine_code([Out] byte[] buffer, nuint size);
 
     [LibraryImport(Library, StringMarshalling = Utf8)]
     public static partial Result licraft_register(AgentHandle agent, string token, uint flags);

@@ -35,8 +35,16 @@ internal static unsafe class PlatformProxy
             return "";
         }
         string login = settings.Credentials?.GetCredential(proxy, "Basic") is { UserName.Length: > 0 } credential
-            ? $"{Uri.EscapeDataString(credential.UserName)}:{Uri.EscapeDataString(credential.Password)}@"
-            : "";
-        return $"{proxy.Scheme}://{login}{proxy.Host}:{proxy.Port}";
+            ? Login(credential)
+            : proxy.UserInfo;
+        return $"{proxy.Scheme}://{login}{(login.Length > 0 ? "@" : "")}{proxy.Host}:{proxy.Port}";
+    }
+
+    /// <summary>.NET splits <c>CORP\ann</c> into a domain and a name, but the proxy needs both.</summary>
+    private static string Login(NetworkCredential credential)
+    {
+        string domain = credential.Domain;
+        string name = domain.Length > 0 ? $@"{domain}\{credential.UserName}" : credential.UserName;
+        return $"{Uri.EscapeDataString(name)}:{Uri.EscapeDataString(credential.Password)}";
     }
 }

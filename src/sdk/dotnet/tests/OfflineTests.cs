@@ -1,5 +1,7 @@
 using System.Diagnostics;
+using System.Net;
 using System.Net.Sockets;
+using System.Reflection;
 using System.Runtime.CompilerServices;
 using static Licraft.Tests.Fixture;
 
@@ -143,6 +145,30 @@ internal static class OfflineTests
         Trace.Listeners.Remove(listener);
         Expect.That(failure is ServerUnreachableException);
         Expect.That(log.ToString().Contains("from the handler", StringComparison.Ordinal));
+    }
+
+    /// <summary>The library asks only for a public server, which a test must not contact.</summary>
+    public static Task ThePlatformsProxyKeepsTheDomainOfALoginAsync(Fixture _)
+    {
+        MethodInfo find = typeof(Checkout).Assembly.GetType("Licraft.PlatformProxy")!
+            .GetMethod("Find", BindingFlags.NonPublic | BindingFlags.Static)!;
+        const string Expected = "http://CORP%5Cann:p%40ss@proxy.example:3128";
+        WebProxy[] proxies =
+        [
+            // .NET reads a login in ALL_PROXY like this.
+            new("http://proxy.example:3128") { Credentials = new NetworkCredential("ann", "p@ss", "CORP") },
+            new("http://proxy.example:3128") { Credentials = new NetworkCredential(@"CORP\ann", "p@ss") },
+            new(Expected),
+        ];
+        IWebProxy before = HttpClient.DefaultProxy;
+        foreach (WebProxy proxy in proxies)
+        {
+            HttpClient.DefaultProxy = proxy;
+            object? found = find.Invoke(null, [new Uri("https://licenses.example")]);
+            Expect.That(found is Expected, $"{Expected}, not {found}");
+        }
+        HttpClient.DefaultProxy = before;
+        return Task.CompletedTask;
     }
 
     [MethodImpl(MethodImplOptions.NoInlining)]

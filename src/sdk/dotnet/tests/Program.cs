@@ -14,6 +14,7 @@ List<Func<Fixture, Task>> tests =
     OfflineTests.AForgottenAgentIsFreedAsync,
     OfflineTests.NeitherCancellationNorDisposalWaitsForAHungServerAsync,
     OfflineTests.AHandlerCanThrowAndDisposeTheAgentAsync,
+    OfflineTests.ThePlatformsProxyKeepsTheDomainOfALoginAsync,
 ];
 if (args.Length > 0)
 {
@@ -26,6 +27,8 @@ if (args.Length > 0)
         ServerTests.DisposalCanRaceAnyCallOfACheckoutAsync,
         ServerTests.AHandlerCanThrowAndDisposeTheCheckoutAsync,
         ServerTests.BlockingCallsWorkOnAUiThreadAsync,
+        ServerTests.AStartedCheckoutShowsItsQueuePositionAsync,
+        ServerTests.AvailableCountsTheSeatsThatAreHeldAsync,
         ServerTests.NestingFollowsTheAsyncFlowAsync,
     ]);
 }

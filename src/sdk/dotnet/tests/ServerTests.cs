@@ -26,6 +26,35 @@ internal static class ServerTests
         await UntilTheQueueIsEmptyAsync(fixture);
     }
 
+    public static async Task AStartedCheckoutShowsItsQueuePositionAsync(Fixture fixture)
+    {
+        await using Checkout holder = await Checkout.AcquireAsync(Seats(AllSeats), fixture.Options("holder"));
+        await using var waiter = Checkout.Start(Seats(1), fixture.Options("waiter"));
+        int changes = 0;
+        waiter.HeldChanged += (_, _) => Interlocked.Increment(ref changes);
+        Task waiting = waiter.EnsureAsync();
+        await Expect.UntilAsync(() => waiter.GetNotices() is ["Waiting for SEAT: position 1 in the queue."]);
+        Expect.That(!waiter.IsHeld && !waiting.IsCompleted);
+
+        await holder.ReleaseAsync();
+        await waiting;
+        Expect.That(waiter.IsHeld && waiter.GetNotices() is [] && changes == 0);
+    }
+
+    public static async Task AvailableCountsTheSeatsThatAreHeldAsync(Fixture fixture)
+    {
+        await using Checkout holder = await Checkout.AcquireAsync(Seats(3), fixture.Options("holder"));
+        await using Agent agent = await fixture.RegisterAsync("agent");
+        IReadOnlyDictionary<string, Availability>[] results =
+            [await Checkout.GetAvailableAsync(fixture.Options("menu")), await agent.GetAvailableAsync()];
+        foreach (IReadOnlyDictionary<string, Availability> licenses in results)
+        {
+            Expect.That(licenses["SEAT"] is { Tag: "SEAT", Name: "Seat", Owned: AllSeats, Free: AllSeats - 3 });
+        }
+        Expect.That((await holder.GetAvailableAsync())["SOLVER"] is { Owned: 100, Free: 100 });
+        Expect.That(!Directory.Exists(fixture.PathOf("menu")));
+    }
+
     public static async Task ACancelledOrDisposedWaitLeavesTheQueueAsync(Fixture fixture)
     {
         await using Checkout holder = await Checkout.AcquireAsync(Seats(AllSeats - 1), fixture.Options("holder"));

@@ -9,6 +9,7 @@ internal sealed class Driver(Settings settings) : IAsyncDisposable
 {
     private readonly Agent _agent = new(settings.ForAgent());
     private readonly Stack<Checkout> _checkouts = new();
+    private bool _hasOpenCheckout;
     private LicraftException? _lastError;
 
     /// <summary>The state directory and the async flow of the last checkout.</summary>
@@ -41,15 +42,23 @@ internal sealed class Driver(Settings settings) : IAsyncDisposable
         _ => $"{value}",
     };
 
+    private static string ShowInventory(IReadOnlyDictionary<string, Availability> licenses) =>
+        string.Join(' ', licenses.Values
+            .OrderBy(one => one.Tag, StringComparer.Ordinal)
+            .Select(one => $"{one.Tag}={one.Free}/{one.Owned}"));
+
+    private static string? GivenDirectory(string word) => word == "-" ? null : word;
+
     /// <summary>Returns null if the words are not a query.</summary>
     private string? Query(string[] words) => words switch
     {
         ["held"] => Show(_checkouts.Peek().IsHeld),
         ["reclaimed"] => Show(_checkouts.Peek().GetStatus().Denials.Values.Any(one => one.Code == "seat-reclaimed")),
-        ["notices"] => Show(string.Join(' ', _checkouts.Peek().GetNotices())),
+        ["notices"] => Show(string.Join(" | ", _checkouts.Peek().GetNotices())),
+        ["machine-code"] => Checkout.GetMachineCode(),
         ["place"] => Show(_agent.GetStatus().QueuePosition ?? 0),
         ["due"] => Show((long)_agent.TimeUntilDue.TotalMilliseconds),
-        ["count", var tag] => Show(_agent.GetCount(tag)),
+        ["count", var tag] => Show(_hasOpenCheckout ? _checkouts.Peek().GetCount(tag) : _agent.GetCount(tag)),
         ["attribute", var tag, var name] => Show(License(tag)?.Attributes.GetValueOrDefault(name)),
         ["license", var tag, "status"] => Show(License(tag)?.Status),
         ["license", var tag, "paidUntil"] => Show(License(tag)?.PaidUntil),
@@ -58,25 +67,35 @@ internal sealed class Driver(Settings settings) : IAsyncDisposable
         ["error-cause"] => Show((_lastError as LicenseDeniedException)?.Cause),
         ["needs-connection"] => Show(_lastError?.NeedsConnection ?? false),
         ["outage"] => Show(_agent.GetStatus().Outage),
-        ["may-restrict"] => Show(_agent.GetStatus().MayRestrict),
+        ["may-restrict"] => Show(Holdings().MayRestrict),
         ["reads-only"] => Show(_agent.GetStatus().IsReadOnly),
         ["storage-failure"] => Show(_agent.GetStatus().StorageFailure),
-        ["state"] => Show(_agent.GetStatus().State),
+        ["state"] => Show(Holdings().State),
         _ => null,
     };
 
-    private LicenseStatus? License(string tag) => _agent.GetStatus().Licenses.GetValueOrDefault(tag);
+    private AgentStatus Holdings() => _hasOpenCheckout ? _checkouts.Peek().GetStatus() : _agent.GetStatus();
+
+    private LicenseStatus? License(string tag) => Holdings().Licenses.GetValueOrDefault(tag);
 
     private async Task<string> RunAsync(string[] words)
     {
         switch (words)
         {
-            case ["checkout", var directory, var ms, .. var pairs]:
+            case ["checkout" or "checkout-start", var directory, var ms, .. var pairs]:
                 TimeSpan wait = Settings.Milliseconds(ms);
-                CheckoutOptions options = settings.ForCheckout(directory == "-" ? null : directory, wait);
-                _checkouts.Push(await Checkout.AcquireAsync(Counts(pairs), options));
+                CheckoutOptions options = settings.ForCheckout(GivenDirectory(directory), wait);
+                _checkouts.Push(words[0] == "checkout"
+                    ? await Checkout.AcquireAsync(Counts(pairs), options)
+                    : Checkout.Start(Counts(pairs), options));
+                _hasOpenCheckout = true;
                 _outer = (options.StateDirectory, ExecutionContext.Capture());
                 break;
+            case ["available", var directory]:
+                return ShowInventory(
+                    await Checkout.GetAvailableAsync(settings.ForCheckout(GivenDirectory(directory), TimeSpan.Zero)));
+            case ["checkout-available"]:
+                return ShowInventory(await _checkouts.Peek().GetAvailableAsync());
             case ["nested", .. var pairs]:
                 await NestAsync(Counts(pairs));
                 break;
@@ -84,6 +103,7 @@ internal sealed class Driver(Settings settings) : IAsyncDisposable
                 _checkouts.Peek().Idle();
                 break;
             case ["checkin"]:
+                _hasOpenCheckout = false;
                 foreach (Checkout checkout in _checkouts)
                 {
                     await checkout.DisposeAsync();
