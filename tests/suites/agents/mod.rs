@@ -17,6 +17,7 @@ mod systems;
 mod toolchains;
 mod vendor_life;
 mod waits;
+mod without_server;
 mod wrapped;
 
 use serde_json::{Value, json};

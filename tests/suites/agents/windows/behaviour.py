@@ -186,6 +186,24 @@ class EverySdk(Case):
         print("notices", file=driver.stdin, flush=True)
         self.assertRegex(driver.stdout.readline(), "^ok BASIC is borrowed until 2")
 
+    @unittest.skipIf(SDK != "python", "it is about pytest's monkeypatch.setenv, which changes os.environ")
+    def test_library_sees_changes_of_the_environment(self) -> None:
+        subprocess.check_output([LICRAFT, "central", "test-licenses", "FILE=1", "--out", on_linux(self.folder)])
+        script = f"""import os, pathlib, licraft
+licenses = pathlib.Path({self.folder!r})
+del os.environ["LICRAFT_CONNECTION"]
+for file in "valid.lic", "expired.lic":
+    os.environ["LICRAFT_LICENSE"] = str(licenses / file)
+    root = (licenses / "test-root.pem").read_text()
+    try:
+        with licraft.Checkout(dict(FILE=1), pid="TESTED", software_version="1", root=root) as seat:
+            print(seat.count("FILE"))
+    except licraft.Error as error:
+        print(error.code)
+"""
+        Path(BUILT, "environment.py").write_text(script)
+        self.assertEqual(self.run_program(*INTERPRETER, f"{BUILT}/environment.py").stdout, "1\nfile-expired\n")
+
     def test_system_proxy_is_not_used(self) -> None:
         key = "HKCU\\Software\\Microsoft\\Windows\\CurrentVersion\\Internet Settings"
         proxy = self.enterContext(socket.create_server(("127.0.0.1", 0)))
