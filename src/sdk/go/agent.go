@@ -33,7 +33,7 @@ type Config struct {
 
 	Timeout time.Duration // The length of a round of attempts. Default: 30 seconds.
 	Clock   Clock         // Default: SystemClock.
-	Log     *log.Logger   // Gets the problems that no call returns. Default: log.Default().
+	Log     *log.Logger   // Gets the notices, and the problems that no call returns. Default: log.Default().
 
 	ReleaseDate  string // The day of this release, as YYYY-MM-DD. The vendor's maintenance date is compared with it.
 	RequireProof bool   // A license also stops when the vendor's proof expires. Root must not be "any".
@@ -129,6 +129,7 @@ type Agent struct {
 	root     anchors
 	proxy    proxyChoice
 	calling  chan struct{} // Held for a whole call that makes a request.
+	files    *licenseFiles // Nil unless it belongs to a checkout.
 	enforces bool          // Every license ends after its term and its grace period, whatever its policy.
 
 	mu     sync.Mutex // Guards the rest. It is released while a call waits for the network.
@@ -191,15 +192,37 @@ func locked[T any](a *Agent, read func() T) T {
 	return read()
 }
 
-// Open reads the state, or creates it. It sends nothing.
-func Open(config Config) (*Agent, error) { return newAgent(config, role{}) }
+// Open reads the state, or creates it. It sends nothing. Only a Checkout uses license files.
+func Open(config Config) (*Agent, error) {
+	config.setDefaults()
+	noteSettings(&config)
+	a, err := newAgent(config, role{})
+	if err != nil {
+		noteSupport(config.Log, "opening", err.Error)
+	}
+	return a, err
+}
+
+// check finds the mistakes that do not depend on the server or the state.
+func (c *Config) check() error {
+	if c.PID == "" {
+		return fail(CodeInvalid, "the Config is not complete: set PID")
+	}
+	if c.RequireProof && c.Root == anyVendor {
+		return fail(CodeInvalid, "cannot check proofs for any vendor; with RequireProof, set Config.Root to the text of your vendor-root.pem")
+	}
+	if _, err := time.Parse("2006-01-02", c.ReleaseDate); err != nil && c.ReleaseDate != "" {
+		return fail(CodeInvalid, "Config.ReleaseDate %q is no date; write YYYY-MM-DD", c.ReleaseDate)
+	}
+	return nil
+}
 
 func newAgent(config Config, purpose role) (*Agent, error) {
 	if config.Ephemeral {
 		config.SN = "job" // The server gives each job its own.
 	}
-	if config.PID == "" {
-		return nil, fail(CodeInvalid, "the Config is not complete: set PID")
+	if err := config.check(); err != nil {
+		return nil, err
 	}
 	root, err := config.roots()
 	if err != nil {
@@ -212,13 +235,13 @@ func newAgent(config Config, purpose role) (*Agent, error) {
 		}
 		config.Folder = folder
 	}
-	if config.RequireProof && config.Root == anyVendor {
-		return nil, fail(CodeInvalid, "cannot check proofs for any vendor; with RequireProof, set Config.Root to the text of your vendor-root.pem")
-	}
-	if _, err := time.Parse("2006-01-02", config.ReleaseDate); err != nil && config.ReleaseDate != "" {
-		return nil, fail(CodeInvalid, "Config.ReleaseDate %q is no date; write YYYY-MM-DD", config.ReleaseDate)
-	}
 	config.setDefaults()
+	noteSupport(config.Log, "directory", func() string {
+		if config.Ephemeral {
+			return "none"
+		}
+		return config.Folder
+	})
 	a := &Agent{config: config, root: root, calling: make(chan struct{}, 1), seatFiles: seatFilesOfEnvironment()}
 	if a.role = purpose; a.isCheckout {
 		a.seatFiles = append(a.seatFiles, enclosingCheckouts()...)

@@ -20,12 +20,31 @@ const (
 //
 // It fails if borrowing is denied, or if no server responds within a few seconds. The seat then stays as it was,
 // unless the connection breaks during the request: the Status has its outcome after the next contact.
+// Licenses from a license file need no network anyway, and stay as they are.
 func (s *Seat) Borrow(ctx context.Context, days int) error {
-	switch {
-	case days < 0 || days > maxBorrowDays:
+	if days < 0 || days > maxBorrowDays {
 		return fail(CodeInvalid, "borrowing for %d days: expected 0 to %d", days, maxBorrowDays)
+	}
+	// Another request would end the wait.
+	if err := s.verdict(); err != nil && !isDone(s.hasStarted) {
+		return err
+	}
+	if err := s.awaitStart(ctx); err != nil {
+		return err
+	}
+	err := s.borrow(ctx, days)
+	if err == nil {
+		s.tellBorrowing()
+	}
+	return err
+}
+
+func (s *Seat) borrow(ctx context.Context, days int) error {
+	switch {
 	case s.isClosed():
 		return errClosed
+	case s.needsOnlyFiles():
+		return nil
 	case days == 0:
 		_, err := s.endBorrowing(ctx)
 		return err
@@ -42,7 +61,7 @@ func (s *Seat) Borrow(ctx context.Context, days int) error {
 	if err := s.requestBorrowing(ctx, days); err != nil {
 		return err
 	}
-	for _, denial := range s.Status().Refused {
+	for _, denial := range s.agent.serverStatus().Refused {
 		if s.licenses.has(denial.Tag) {
 			return s.denied(denial)
 		}
@@ -142,39 +161,39 @@ func borrowDaysOfEnvironment() (*int, error) {
 // error.
 func (s *Seat) obeyBorrowVariable(ctx context.Context, days int) error {
 	if days > 0 {
-		s.borrowIfPossible(ctx, days)
+		s.tellBorrowing(s.borrowIfPossible(ctx, days)...)
 		return nil
 	}
 	tags, err := s.endBorrowing(ctx)
 	if err != nil || tags == "" {
 		return err
 	}
-	s.tell(tags + " is no longer borrowed")
-	if !s.Held() {
+	s.tellBorrowing(tags + " is no longer borrowed")
+	if !s.holdsRest() {
 		// The response to the return can deny a license, for example because it has expired.
 		return s.acquireForWork(ctx)
 	}
 	return nil
 }
 
-// borrowIfPossible lets the product work on with its lease after a denial.
-func (s *Seat) borrowIfPossible(ctx context.Context, days int) {
+// borrowIfPossible lets the product work on with its lease after a denial. It returns what to tell the user.
+func (s *Seat) borrowIfPossible(ctx context.Context, days int) (notices []string) {
 	switch {
 	case s.borrowed().covers(s.licenses):
+		return nil
 	case s.usesJobSeats():
-		s.tell(borrowVariable + " is ignored, because a job cannot borrow")
-	case s.Status().Pending:
-		s.tell(borrowVariable + " is ignored, because no server responds")
-	default:
-		if err := s.requestBorrowing(ctx, days); err != nil {
-			s.tell("borrowing has failed: " + err.Error())
-			return
-		}
-		status := s.Status()
-		for _, tag := range s.licenses.sortedTags() {
-			s.tell(borrowNotice(status, tag))
-		}
+		return []string{borrowVariable + " is ignored, because a job cannot borrow"}
+	case s.agent.serverStatus().Pending:
+		return []string{borrowVariable + " is ignored, because no server responds"}
 	}
+	if err := s.requestBorrowing(ctx, days); err != nil {
+		return []string{"borrowing has failed: " + err.Error()}
+	}
+	status := s.agent.serverStatus()
+	for _, tag := range s.licenses.sortedTags() {
+		notices = append(notices, borrowNotice(status, tag))
+	}
+	return notices
 }
 
 func borrowNotice(status Status, tag string) string {
@@ -184,7 +203,7 @@ func borrowNotice(status Status, tag string) string {
 		}
 	}
 	if until := status.Licenses[tag].BorrowedUntil; !until.IsZero() {
-		return tag + " is borrowed until " + dateText(until.UnixMilli())
+		return borrowedText(tag, until.UnixMilli())
 	}
 	return tag + " is not borrowed"
 }

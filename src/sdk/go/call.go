@@ -32,7 +32,10 @@ func (a *Agent) call(ctx context.Context, work func() error) error {
 
 // perform waits for the running call of this process, and then for the turn.
 func (a *Agent) perform(ctx context.Context, op operation) error {
-	return a.exclusively(ctx, func() error { return a.inTurn(ctx, op) })
+	err := a.exclusively(ctx, func() error { return a.inTurn(ctx, op) })
+	a.noteResult(err)
+	a.noteState()
+	return err
 }
 
 // exclusively runs work with both locks of this process.

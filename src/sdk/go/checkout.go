@@ -3,7 +3,6 @@ package licraft
 import (
 	"context"
 	"errors"
-	"path/filepath"
 	"sync"
 	"time"
 )
@@ -20,107 +19,41 @@ var temporaryDenials = map[string]bool{"queued": true, "not-enough-licenses": tr
 
 // Seat is the licenses of a Checkout. A goroutine renews them until Close. It is safe for concurrent use.
 type Seat struct {
-	agent     *Agent
-	licenses  counts
-	limit     time.Duration // Of the wait at the start, and for reclaimed seats.
-	comebacks chan comeback
-	patience  time.Duration   // For a lost license.
-	failure   chan error      // Why the last wait for one has failed.
-	told      map[string]bool // The grace notices in the log.
+	agent      *Agent
+	given      Config // As the product has passed it, with the defaults.
+	files      *licenseFiles
+	licenses   counts        // Those that no license file covers.
+	limit      time.Duration // Of the wait at the start, and for reclaimed seats.
+	borrowDays *int          // From LICRAFT_BORROW, or nil.
+	comebacks  chan comeback
+	patience   time.Duration // For a lost license.
+	failure    chan error    // Why the last wait for one has failed.
+	told       telling
 
+	hasStarted   chan struct{} // Closed when the first wait has its result.
+	startFailure error
+
+	stopWaiting  context.CancelFunc
 	stopRenewing context.CancelFunc
 	hasStopped   chan struct{}
 	closing      sync.Once
 	closeResult  error
 }
 
-// Checkout registers the product if necessary, and gets all of licenses. It waits up to limit for seats and for the
-// server, and logs within 2 seconds if no server can be reached. See also Config.ServerWait. The product runs as a job
-// if the token is for jobs.
-//
-// If a license is counted by run, each Checkout holds its own seats. Only one that starts in the goroutine of an open
-// Checkout is nested in it, and uses its seats.
-//
-// ctx only cancels this call: the licenses are held until Close. If a license is denied, the Error has the code and the
-// cause of the denial, and the other licenses are released. The licenses end after their term and its grace period.
-// During the grace period, Config.Log gets the date. If LICRAFT_BORROW is set, it
-// does what Seat.Borrow does with that many days.
-func Checkout(ctx context.Context, config Config, licenses map[string]int64, limit time.Duration) (*Seat, error) {
-	if err := validateCounts(licenses); err != nil {
-		return nil, err
-	}
-	borrowDays, err := borrowDaysOfEnvironment()
-	if err != nil {
-		return nil, err
-	}
-	agent, err := openForCheckout(config, counts{}.union(licenses))
-	if err != nil {
-		return nil, err
-	}
-	seat := &Seat{agent: agent, licenses: agent.runLicenses, told: map[string]bool{}, hasStopped: make(chan struct{})}
-	seat.failure = make(chan error, 1)
-	seat.limit = limit
-	seat.comebacks = make(chan comeback)
-	seat.patience = duration(most(limit.Milliseconds(), agent.config.Timeout.Milliseconds()))
-	err = seat.acquireForWork(ctx)
-	// A request to borrow cannot wait in the queue, so it comes second.
-	if err == nil && borrowDays != nil {
-		err = seat.obeyBorrowVariable(ctx, *borrowDays)
-	}
-	if err != nil {
-		if unreleased := seat.releaseAndClose(leaveWithin); unreleased != nil {
-			agent.config.Log.Printf("licraft: cannot clean up after the failed checkout: %v", unreleased)
-		}
-		return nil, err
-	}
-	seat.tellGrace()
-	agent.offerSeats()
-	// While the wrapper lives, it requests its lost seats again, and must not compete with its own job.
-	outerJobs := agent.outerJobs()
-	hasInherited := agent.inheritsAny(licenses)
-	rejoins := func() bool { return !hasInherited || agent.outerJobs() < outerJobs }
-	renewing, stop := context.WithCancel(context.Background())
-	seat.stopRenewing = stop
-	go seat.renew(renewing, rejoins)
-	return seat, nil
-}
-
-func openForCheckout(config Config, licenses counts) (*Agent, error) {
-	hasFolder := config.Folder != ""
-	if !hasFolder && !config.Ephemeral {
-		// A job or run needs no home directory. Any other product gets this error from newAgent.
-		config.Folder, _ = config.defaultFolder()
-	}
-	found, err := config.givenConnection()
-	if err != nil {
-		return nil, err
-	}
-	if found.own != nil {
-		config.Ephemeral = config.Ephemeral || found.own.isForJobs
-	} else if !hasFolder && !hasStateOrBorrower(config.Folder) {
-		// Inside `licraft agent run`, it uses the seats of that job, and leaves no directory behind.
-		config.Ephemeral = true
-	}
-	if config.Ephemeral || len(licenses) == 0 {
-		return newAgent(config, role{isCheckout: true, runLicenses: licenses})
-	}
-	if config.Folder != "" {
-		// A run may first need the directory after the product has changed its working directory.
-		if config.Folder, err = filepath.Abs(config.Folder); err != nil {
-			return nil, fail(CodeInvalid, "cannot find the state directory: %w; set Config.Folder to an absolute path", err)
-		}
-	}
-	config.setDefaults()
-	return (&placement{config: config, licenses: licenses, hasToken: found.own != nil}).open()
-}
-
 // Held is false while a license is lost, reclaimed or freed, and after Close. The Seat, or `licraft agent run`, waits
 // for a lost one again, unless it is idle.
-func (s *Seat) Held() bool { return !s.isClosed() && s.Status().counts().covers(s.licenses) }
+func (s *Seat) Held() bool { return !s.isClosed() && s.holdsRest() && s.files.isHeld() }
 
-func (s *Seat) isClosed() bool {
+// holdsRest tells whether it has the licenses that no file covers.
+func (s *Seat) holdsRest() bool { return s.agent.serverStatus().counts().covers(s.licenses) }
+
+func (s *Seat) needsOnlyFiles() bool { return len(s.files.taken) > 0 && len(s.licenses) == 0 }
+
+func (s *Seat) isClosed() bool { return isDone(s.hasStopped) }
+
+func isDone(signal <-chan struct{}) bool {
 	select {
-	case <-s.hasStopped:
+	case <-signal:
 		return true
 	default:
 		return false
@@ -129,13 +62,23 @@ func (s *Seat) isClosed() bool {
 
 // Ensure returns at once while the licenses are held. For one that is lost, as after a suspension, it waits as long
 // as Checkout, and at least for one timeout. It ends Idle, and requests reclaimed or freed seats as Checkout does.
+// After StartCheckout, it waits for the result of the checkout. If ctx ends first, the checkout waits on.
 func (s *Seat) Ensure(ctx context.Context) error {
+	if err := s.awaitStart(ctx); err != nil {
+		return err
+	}
 	for begun := time.Now(); ; {
 		// A freed seat can be given up while this waits.
-		if err := s.wake(ctx); err != nil || s.Held() {
+		if err := s.wake(ctx); err != nil {
 			return err
 		}
-		s.tellOutage()
+		if s.isClosed() {
+			return errClosed
+		}
+		if s.holdsRest() {
+			return s.files.ensure()
+		}
+		s.tellWait()
 		if err := s.agent.outageAfter(time.Since(begun)); err != nil {
 			return err
 		}
@@ -172,7 +115,7 @@ func (s *Seat) clearFailure() {
 	}
 }
 
-// Status is that of the agent.
+// Status is that of the agent. It includes the licenses from license files.
 func (s *Seat) Status() Status { return s.agent.Status() }
 
 // Agent is for other calls, such as Measure. The Seat runs it and closes it.
@@ -182,17 +125,21 @@ func (s *Seat) Agent() *Agent { return s.agent }
 // After an error, seats are free when their lease ends. Further calls return the same result.
 func (s *Seat) Close() error {
 	s.closing.Do(func() {
+		s.stopWaiting()
 		s.stopRenewing()
 		<-s.hasStopped
-		s.agent.withdrawOffer()
-		s.closeResult = s.releaseAndClose(releaseTimeout)
+		// A failed start has released them itself.
+		if s.startFailure == nil {
+			s.agent.withdrawOffer()
+			s.closeResult = s.releaseAndClose(releaseTimeout)
+		}
 	})
 	return s.closeResult
 }
 
 // borrowed licenses must work offline, and outlast the checkout. Those of an enclosing checkout are not among them.
 func (s *Seat) borrowed() counts {
-	usable := s.Status().counts()
+	usable := s.agent.serverStatus().counts()
 	return usable.filter(locked(s.agent, s.agent.borrowed).has)
 }
 
@@ -200,14 +147,14 @@ func (s *Seat) borrowed() counts {
 func (s *Seat) acquire(ctx context.Context, limit, serverWait time.Duration) error {
 	a := s.agent
 	ctx = withTimeLimit(ctx, limit, serverWait)
-	stopWatching := s.watchOutage()
+	stopWatching := s.watchWait()
 	defer stopWatching()
 	begun := time.Now()
 	left := func() time.Duration { return limit - time.Since(begun) }
 	isUnknown := false
 	pause := second
 	for !s.borrowed().covers(s.licenses) {
-		wasRegistered := s.Status().Instance != ""
+		wasRegistered := s.agent.serverStatus().Instance != ""
 		err := s.register(ctx, isUnknown)
 		if request := s.licenses.union(s.borrowed()); err == nil && limit > 0 {
 			err = a.wait(ctx, left(), request, s.isHopeless)
@@ -216,7 +163,7 @@ func (s *Seat) acquire(ctx context.Context, limit, serverWait time.Duration) err
 		}
 		hasMoved, err := s.relocate(ctx, err)
 		canRegister := locked(a, a.canRegister)
-		wasRemoved := wasRegistered && s.Status().Instance == "" && canRegister
+		wasRemoved := wasRegistered && s.agent.serverStatus().Instance == "" && canRegister
 		isTemporary := !isPermanent(err) || locked(a, a.isBatchJob) && details(err).Code == "token-exhausted"
 		switch {
 		case ctx.Err() != nil:
@@ -224,7 +171,7 @@ func (s *Seat) acquire(ctx context.Context, limit, serverWait time.Duration) err
 		case hasMoved:
 			isUnknown = false
 			continue
-		case err == nil || isTemporary && s.Held() && !locked(a, a.mustBecomeRun):
+		case err == nil || isTemporary && s.holdsRest() && !locked(a, a.mustBecomeRun):
 			return s.verdict()
 		case wasRemoved:
 			continue
@@ -257,7 +204,7 @@ func isUnknownProduct(err error) bool {
 // register does nothing for a registered product, unless the server does not know that registration.
 func (s *Seat) register(ctx context.Context, isUnknown bool) error {
 	a := s.agent
-	if !isUnknown && (s.Status().Instance != "" || s.Held()) {
+	if !isUnknown && (s.agent.serverStatus().Instance != "" || s.holdsRest()) {
 		return nil
 	}
 	a.mu.Lock()
@@ -266,11 +213,14 @@ func (s *Seat) register(ctx context.Context, isUnknown bool) error {
 	skipped := a.allSkipped
 	isJob := a.config.Ephemeral
 	a.mu.Unlock()
-	if !canRegister && skipped != nil {
-		return skipped
-	}
 	if !canRegister {
-		return errUnconnected
+		if denial := s.files.denial(s.licenses); denial != nil {
+			return denial
+		}
+		if skipped != nil {
+			return skipped
+		}
+		return s.files.noConnection(s.licenses)
 	}
 	if isJob {
 		return a.prepareRegistration(ctx, token)
@@ -296,7 +246,7 @@ func (s *Seat) isHopeless(status Status) bool {
 
 // verdict is nil if all licenses are held.
 func (s *Seat) verdict() error {
-	status := s.Status()
+	status := s.agent.serverStatus()
 	missing := s.licenses.missing(status.counts()).sortedTags()
 	if len(missing) == 0 {
 		return nil
@@ -309,12 +259,11 @@ func (s *Seat) verdict() error {
 
 // renew is Run, but can also wait for lost licenses.
 func (s *Seat) renew(ctx context.Context, rejoins func() bool) {
-	defer close(s.hasStopped)
 	a := s.agent
 	var rejoinAt time.Time
 	for s.sleepOrComeBack(ctx); ctx.Err() == nil; s.sleepOrComeBack(ctx) {
 		var err error
-		isHeld := s.Held()
+		isHeld := s.holdsRest()
 		if isHeld {
 			s.clearFailure()
 		}
@@ -337,7 +286,7 @@ func (s *Seat) renew(ctx context.Context, rejoins func() bool) {
 			a.surrenderFreed()
 		}
 		a.obeyReclaims()
-		s.tellGrace()
+		s.tellNews()
 	}
 }
 
@@ -370,7 +319,7 @@ func (s *Seat) releaseAndClose(timeout time.Duration) error {
 }
 
 func (s *Seat) release(ctx context.Context) error {
-	if holdsAny := !s.borrowed().covers(s.Status().counts()); holdsAny {
+	if holdsAny := !s.borrowed().covers(s.agent.serverStatus().counts()); holdsAny {
 		return s.giveBack(ctx)
 	}
 	// Only a response that got lost can have granted a seat, and its lease ends it. That is not worth a wait.
@@ -384,7 +333,7 @@ func (s *Seat) giveBack(ctx context.Context) error {
 	switch {
 	case s.agent.mayHaveUnknownSeats():
 		return s.agent.Deregister(ctx)
-	case s.Status().Instance == "" || s.borrowed().covers(s.licenses):
+	case s.agent.serverStatus().Instance == "" || s.borrowed().covers(s.licenses):
 		return nil
 	case locked(s.agent, s.agent.isTransient):
 		return s.agent.Deregister(ctx)

@@ -12,8 +12,9 @@ import (
 // ConnectionVariable is the environment variable with the default of Config.Connection.
 const ConnectionVariable = "LICRAFT_CONNECTION"
 
-var errUnconnected = fail(CodeInvalid, "%w is set: ask your license administrator for one, and enter it in the product or set %s",
-	ErrNoConnection, ConnectionVariable)
+const connectionAdvice = "ask your license administrator for one, and enter it in the product or set " + ConnectionVariable
+
+var errUnconnected = fail(CodeInvalid, "%w is set: %s", ErrNoConnection, connectionAdvice)
 
 var hostAndPort = regexp.MustCompile(`^[-\w.:\[\]]+$`)
 

@@ -29,7 +29,7 @@ func (c *Config) defaultFolder() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	folder := func(suffix string) string { return filepath.Join(home, "licraft", fileName(c.PID)+suffix+hostSuffix()) }
+	folder := func(suffix string) string { return forThisHost(filepath.Join(home, "licraft", fileName(c.PID)+suffix)) }
 	if len(roots) == 0 {
 		return folder(""), nil
 	}
@@ -47,13 +47,17 @@ func (c *Config) defaultFolder() (string, error) {
 	return folder("-" + rootMark(fingerprints[0])), nil
 }
 
-func hostSuffix() string {
-	host, err := os.Hostname()
+// forThisHost appends the host to the path of a product's directory.
+func forThisHost(product string) string {
+	named := product
 	// A Mac changes its name with the network, and would lose its borrowed seats on the way.
-	if runtime.GOOS == "darwin" || err != nil || !isName(host) {
-		return ""
+	if host := hostName(); runtime.GOOS != "darwin" && host != "" {
+		named += "@" + fileName(lowerASCII(host))
 	}
-	return "@" + fileName(lowerASCII(host))
+	if machine := hostSubstitute(); machine != "" {
+		return takeOver(product+"@"+machine, named)
+	}
+	return named
 }
 
 // fileName is a name that every file system takes. If that changes it, a hash keeps different names apart.

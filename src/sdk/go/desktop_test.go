@@ -3,8 +3,12 @@ package licraft
 import (
 	"context"
 	"errors"
+	"net/http"
+	"net/http/httptest"
 	"net/netip"
+	"net/url"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 )
@@ -32,6 +36,60 @@ func TestNoProxyIsReadLeniently(t *testing.T) {
 		must(t, err)
 		if (proxy == nil) != isExempt {
 			t.Errorf("%s: got %v", host, proxy)
+		}
+	}
+}
+
+func TestAProxyLoginIsReadAsInCurl(t *testing.T) {
+	const proxy = `http://CORP\ann:p@ss %2F100%@proxy.example:3128`
+	t.Setenv(proxyVariable, proxy)
+	t.Setenv("https_proxy", proxy[len("http://"):])
+	ofSetting, err := chooseProxy(proxy)
+	must(t, err)
+	ofVariable, err := chooseProxy("")
+	must(t, err)
+	ofCompany, err := companyProxy("licenses.example", true)
+	must(t, err)
+	for _, address := range []*url.URL{ofSetting.address, ofVariable.address, ofCompany} {
+		password, _ := address.User.Password()
+		if address.User.Username() != `CORP\ann` || password != "p@ss /100%" || address.Host != "proxy.example:3128" {
+			t.Errorf("got %v", address)
+		}
+	}
+}
+
+func TestAWaitingJobSendsARefusedLoginOnlyOnce(t *testing.T) {
+	var logins atomic.Int64
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		logins.Add(1)
+		w.WriteHeader(http.StatusProxyAuthRequired)
+	}))
+	defer proxy.Close()
+	t.Setenv("https_proxy", "ann:wrong@"+proxy.Listener.Addr().String())
+	t.Setenv("no_proxy", "other.example")
+	address := closedAddress(t)
+	a := openForTest(t, Config{Ephemeral: true, PID: "P", Root: anyVendor, Connection: connectionTo(address)})
+	s, err := a.serverAt(urlOf(address))
+	must(t, err)
+	for i := 0; i < 3; i++ {
+		_, err := route{agent: a, server: s}.fallBack(context.Background(), address, true, errSilent)
+		if !errors.Is(err, errSilent) || !strings.Contains(err.Error(), "password for the proxy is wrong") || logins.Load() != 1 {
+			t.Errorf("after %d logins: %v", logins.Load(), err)
+		}
+	}
+}
+
+func TestAnOutageNamesTheEndOfBorrowing(t *testing.T) {
+	a := openForTest(t, Config{Ephemeral: true, PID: "P", Root: anyVendor})
+	a.outage = &outage{since: time.Now().Add(-time.Minute)}
+	borrowSolver(&a.state)
+	if notices := a.notices(counts{"SOLVER": 1}); len(notices) != 1 || strings.Contains(a.outageNotice(), "SOLVER") {
+		t.Errorf("while it is borrowed: %q and %q", notices, a.outageNotice())
+	}
+	a.state.Grant.Licenses[0].BorrowedUntil = 1
+	for _, text := range []string{a.outageNotice(), a.unreachable(0).Error()} {
+		if !strings.Contains(text, "SOLVER was borrowed until") {
+			t.Errorf("got %q", text)
 		}
 	}
 }

@@ -68,14 +68,20 @@ func (a *Agent) succeeds(err error) bool {
 	return err == nil
 }
 
-// publish writes in place and without a sync, which is cheap and needs no free space.
+func (a *Agent) publish(name string, value any) error { return writeInPlace(a.path(name), value) }
+
+func (a *Agent) readPublished(name string, value any) (bool, error) {
+	return readInPlace(a.path(name), value)
+}
+
+// writeInPlace needs no sync and no free space, so it is cheap.
 // The line is there twice, so that a reader notices half a write.
-func (a *Agent) publish(name string, value any) error {
+func writeInPlace(path string, value any) error {
 	line, err := json.Marshal(value)
 	if err != nil {
 		return cannotStore(err)
 	}
-	file, err := openPrivate(a.path(name), 0)
+	file, err := openPrivate(path, 0)
 	if err != nil {
 		return cannotStore(err)
 	}
@@ -86,11 +92,11 @@ func (a *Agent) publish(name string, value any) error {
 	return nil
 }
 
-// readPublished returns false if the file is missing, or if a crash has damaged it.
-func (a *Agent) readPublished(name string, value any) (bool, error) {
+// readInPlace returns false if the file is missing, or if a crash has damaged it.
+func readInPlace(path string, value any) (bool, error) {
 	var previous []byte
 	for {
-		data, err := readFile(a.path(name))
+		data, err := readFile(path)
 		if err != nil && !errors.Is(err, os.ErrNotExist) {
 			return false, cannotRead(err)
 		}

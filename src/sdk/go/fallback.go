@@ -28,10 +28,7 @@ func companyProxy(host string, isPublic bool) (*url.URL, error) {
 	if !isPublic {
 		return nil, errors.New("HTTPS_PROXY is not used for a private address, but LICRAFT_PROXY would be")
 	}
-	if !strings.Contains(text, "://") {
-		text = "http://" + text
-	}
-	proxy, err := parseProxyVariable("HTTPS_PROXY", text)
+	proxy, err := parseProxyVariable("HTTPS_PROXY", withScheme(text))
 	if err != nil {
 		return nil, errors.New("the system's proxy is not of the form http://HOST:PORT, so set LICRAFT_PROXY")
 	}

@@ -108,7 +108,7 @@ func (s *Seat) acquireForWork(ctx context.Context) error {
 	if err := s.acquire(ctx, s.limit, serverWait); details(err).Code != codeSeatFreed {
 		return err
 	}
-	missing := s.licenses.missing(s.Status().counts())
+	missing := s.licenses.missing(s.agent.serverStatus().counts())
 	held := s.licenses.filter(func(tag string) bool { return !missing.has(tag) })
 	if err := s.agent.Request(ctx, held.union(s.borrowed())); err != nil {
 		return err

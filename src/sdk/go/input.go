@@ -27,20 +27,22 @@ func fingerprintDigits(text string) string {
 	return notDigits.ReplaceAllString(strings.ToLower(pasted(text)), "")
 }
 
-// mailed returns a signed file as one line of UTF-8.
-func mailed(file []byte) []byte {
+// asUTF8 converts UTF-16 with a byte order mark, and returns any other file as it is.
+func asUTF8(file []byte) []byte {
 	for _, order := range []binary.ByteOrder{binary.LittleEndian, binary.BigEndian} {
 		if len(file) > 1 && order.Uint16(file) == 0xfeff {
 			units := make([]uint16, len(file)/2)
 			for i := range units {
 				units[i] = order.Uint16(file[2*i:])
 			}
-			file = []byte(string(utf16.Decode(units)))
-			break
+			return []byte(string(utf16.Decode(units)))
 		}
 	}
-	return lineBreak.ReplaceAll(file, nil)
+	return file
 }
+
+// mailed returns a signed file as one line of UTF-8.
+func mailed(file []byte) []byte { return lineBreak.ReplaceAll(asUTF8(file), nil) }
 
 // pemCertificates reads PEM in any layout. pem.Decode skips what it cannot read, without an error.
 func pemCertificates(text string) (all [][]byte, err error) {

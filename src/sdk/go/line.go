@@ -80,6 +80,7 @@ func (l *line) post(ctx context.Context, body []byte) (reply, error) {
 type reply struct {
 	status     int
 	statusText string
+	body       []byte
 	signed     []byte // Not verified yet.
 	problem    *problem
 }
@@ -92,7 +93,7 @@ type problem struct {
 }
 
 func readReply(response *http.Response, body []byte) reply {
-	r := reply{status: response.StatusCode, statusText: response.Status}
+	r := reply{status: response.StatusCode, statusText: response.Status, body: body}
 	kind, _, _ := strings.Cut(strings.ToLower(response.Header.Get("Content-Type")), ";")
 	switch strings.TrimSpace(kind) {
 	case "application/jose+json":

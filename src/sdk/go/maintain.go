@@ -84,7 +84,7 @@ func (a *Agent) waitFor(t *task) int64 {
 }
 
 func (a *Agent) maintain(ctx context.Context, wait func(*task) int64) error {
-	return a.exclusively(ctx, func() error {
+	err := a.exclusively(ctx, func() error {
 		// With an unsaved state, this process must show that it still uses its turn.
 		if a.workDue(wait) > 0 && !a.isUnsaved {
 			return nil
@@ -95,6 +95,8 @@ func (a *Agent) maintain(ctx context.Context, wait func(*task) int64) error {
 			work:       func() error { return a.runTasks(ctx, wait) },
 		})
 	})
+	a.noteResult(err)
+	return err
 }
 
 func (a *Agent) runTasks(ctx context.Context, wait func(*task) int64) (first error) {

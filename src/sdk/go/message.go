@@ -185,7 +185,7 @@ func (a *Agent) addWish(p object, r *request) {
 	p["licenses"] = countList(r.Licenses)
 	p.optional("user", r.User)
 	p.optional("label", r.Label)
-	p.optional("machine", a.machineHash())
+	a.addMachine(p)
 	if a.withdrawsHost() {
 		p["host"] = ""
 	} else if a.sendsHost {

@@ -34,13 +34,13 @@ func enclosingCheckouts() (sources []seatFile) {
 }
 
 // offerSeats lets nested checkouts use the seats, if this is a run. Otherwise they share its directory, or are other jobs.
-func (a *Agent) offerSeats() {
+func (a *Agent) offerSeats(goroutine string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if !a.countsRuns() {
 		return
 	}
-	a.offersTo = goroutineID()
+	a.offersTo = goroutine
 	offers.Lock()
 	defer offers.Unlock()
 	offers.byGoroutine[a.offersTo] = append(offers.byGoroutine[a.offersTo], a)

@@ -123,6 +123,9 @@ func (a *Agent) failures() string {
 // unreachable is the error of a caller who has waited this long.
 func (a *Agent) unreachable(waited time.Duration) error {
 	text := noResponse{waited: waited, failures: a.failures()}
+	if cause := a.endOfBorrowing(); cause != "" {
+		text.failures = cause + "; " + text.failures
+	}
 	if o := a.outage; o != nil && len(o.failures) > 0 {
 		text.last = o.failures[len(o.failures)-1].why
 	}
@@ -134,7 +137,22 @@ func (a *Agent) outageNotice() string {
 	if !a.outage.isReported() {
 		return ""
 	}
-	return fmt.Sprintf("No license server can be reached (%s). Check the network or VPN.", a.failures())
+	notice := fmt.Sprintf("No license server can be reached (%s). Check the network or VPN.", a.failures())
+	if cause := a.endOfBorrowing(); cause != "" {
+		return cause + ". " + notice
+	}
+	return notice
+}
+
+// endOfBorrowing tells why a product that has worked offline needs the server again, or is empty.
+func (a *Agent) endOfBorrowing() string {
+	now := a.now()
+	for _, l := range a.state.Grant.Licenses {
+		if l.BorrowedUntil != 0 && l.BorrowedUntil <= now {
+			return fmt.Sprintf("%s was borrowed until %s, and now needs the license server", l.Tag, dateText(l.BorrowedUntil))
+		}
+	}
+	return ""
 }
 
 // outageLine is Status.Outage. A product that has its licenses hears of an outage when a round has failed, and one that

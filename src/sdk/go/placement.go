@@ -51,17 +51,19 @@ type peeked struct {
 	hasBorrowed    bool // It has borrowed anything, or may have.
 }
 
+func (p *placement) peek(path string) peeked { return p.config.peek(path, p.licenses) }
+
 // peek takes a state that cannot be read, or that is another vendor's, for none. Opening it reports why.
-func (p *placement) peek(path string) peeked {
+func (c *Config) peek(path string, licenses counts) peeked {
 	s := (&Config{Folder: path}).storedState()
 	if s.Instance == "" || s.Version != stateVersion || len(s.Key) != ed25519.PrivateKeySize {
 		return peeked{}
 	}
-	roots, err := p.config.roots()
+	roots, err := c.roots()
 	if _, isOwn := roots[sha256.Sum256(s.Root)]; err != nil || len(roots) > 0 && !isOwn {
 		return peeked{}
 	}
-	wall, _, err := p.config.Clock()
+	wall, _, err := c.Clock()
 	if err != nil {
 		return peeked{}
 	}
@@ -74,9 +76,9 @@ func (p *placement) peek(path string) peeked {
 	}
 	return peeked{
 		state:          &s,
-		countsRuns:     containsAny(s.RunTags, p.licenses.sortedTags()),
+		countsRuns:     containsAny(s.RunTags, licenses.sortedTags()),
 		isDue:          s.Grant.NextContact <= now,
-		hasBorrowedAll: borrowed.covers(p.licenses),
+		hasBorrowedAll: borrowed.covers(licenses),
 		hasBorrowed:    len(borrowed) > 0 || s.isBorrowing(),
 	}
 }
@@ -122,7 +124,7 @@ func (p *placement) isUseless(a *Agent, err error) bool {
 	if err != nil {
 		return details(err).Code == CodeStorage || p.config.Folder == ""
 	}
-	status := a.Status()
+	status := a.serverStatus()
 	return status.ReadsOnly && !status.counts().covers(p.licenses)
 }
 

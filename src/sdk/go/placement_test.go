@@ -113,7 +113,7 @@ func TestOnlyTheSameGoroutineFindsAnOffer(t *testing.T) {
 	config := Config{Folder: t.TempDir(), Connection: unusedConnection}
 	storeProduct(t, config.Folder, borrowSolver)
 	outer := openSolver(t, config)
-	outer.offerSeats()
+	outer.offerSeats(goroutineID())
 	elsewhere := make(chan int)
 	go func() { elsewhere <- len(enclosingCheckouts()) }()
 	if here, there := len(enclosingCheckouts()), <-elsewhere; here != 1 || there != 0 {

@@ -74,21 +74,17 @@ func verifyProofs(data json.RawMessage, licenses []granted, root *x509.Certifica
 }
 
 func (s signedProofs) verify(tag string, root *x509.Certificate, account string) (*proof, error) {
-	parts, p := strings.SplitN(s.Licenses[tag], ".", 3), &proof{}
-	if len(parts) != 3 || len(s.Licenses[tag]) > maxProof {
-		return nil, errors.New("it is no compact JWS, or too long")
+	if len(s.Licenses[tag]) > maxProof {
+		return nil, errors.New("it is too long")
 	}
-	e, err := jws{Protected: parts[0], Payload: parts[1], Signature: parts[2]}.open(p)
+	p := &proof{}
+	e, err := openCompact(s.Licenses[tag], p)
 	if err != nil {
 		return nil, err
 	}
-	switch signer, err := s.central(root, p.Issued); {
-	case e.header.Typ != "licraft-proof+jws":
-		return nil, errors.New("its typ is not that of a proof")
+	switch err := e.checkCentral("licraft-proof+jws", s.Chain, root, p.Issued); {
 	case err != nil:
 		return nil, err
-	case !e.signedBy(signer):
-		return nil, errSignature
 	case p.Account != account:
 		return nil, errors.New("it is for another account")
 	case p.Tag != tag:
@@ -97,9 +93,30 @@ func (s signedProofs) verify(tag string, root *x509.Certificate, account string)
 	return p, nil
 }
 
+func openCompact(text string, payload any) (*envelope, error) {
+	parts := strings.Split(text, ".")
+	if len(parts) != 3 {
+		return nil, errors.New("it is no compact JWS")
+	}
+	return jws{Protected: parts[0], Payload: parts[1], Signature: parts[2]}.open(payload)
+}
+
+// checkCentral fails unless the envelope has this typ, and its signer was the central of root when it was issued.
+func (e *envelope) checkCentral(typ string, chain [][]byte, root *x509.Certificate, issued int64) error {
+	switch signer, err := central(chain, root, issued); {
+	case e.header.Typ != typ:
+		return errors.New("it has another typ")
+	case err != nil:
+		return err
+	case !e.signedBy(signer):
+		return errSignature
+	}
+	return nil
+}
+
 // central returns the signer. A customer's account CA can certify any name, so the way to the root must have none.
-func (s signedProofs) central(root *x509.Certificate, at int64) (*x509.Certificate, error) {
-	chain, err := parseChain(s.Chain)
+func central(encoded [][]byte, root *x509.Certificate, at int64) (*x509.Certificate, error) {
+	chain, err := parseChain(encoded)
 	if err != nil {
 		return nil, err
 	}

@@ -13,7 +13,11 @@ const (
 	noProxyVariable = "LICRAFT_NO_PROXY"
 )
 
-var hostOrDomain = regexp.MustCompile(`^([-\w.]+|\*)$`)
+var (
+	hostOrDomain   = regexp.MustCompile(`^([-\w.]+|\*)$`)
+	proxyWithLogin = regexp.MustCompile(`^(\w+://)([^/?#]*)@(.*)$`)
+	percentEscape  = regexp.MustCompile(`%[[:xdigit:]]{2}`)
+)
 
 // proxyChoice is an optional HTTP proxy, and the hosts, domains and subnets that are reached without it.
 type proxyChoice struct {
@@ -48,12 +52,36 @@ func parseProxyVariable(name, text string) (*url.URL, error) {
 }
 
 func parseProxy(source, text string) (*url.URL, error) {
+	// As in curl, a login can have characters that a URL must not, such as the backslash of CORP\ann.
+	var login *url.Userinfo
+	if parts := proxyWithLogin.FindStringSubmatch(text); parts != nil {
+		name, password, _ := strings.Cut(parts[2], ":")
+		login = url.UserPassword(percentDecoded(name), percentDecoded(password))
+		text = parts[1] + parts[3]
+	}
 	address, err := url.Parse(text)
 	if err != nil || address.Scheme != "http" || address.Host == "" {
-		// The error of Parse would show the password.
+		// The error of Parse could show a part of the password.
 		return nil, wrongProxy(source)
 	}
+	address.User = login
 	return address, nil
+}
+
+// percentDecoded keeps a "%" that starts no escape.
+func percentDecoded(text string) string {
+	return percentEscape.ReplaceAllStringFunc(text, func(escape string) string {
+		decoded, _ := url.PathUnescape(escape) // The pattern has checked it.
+		return decoded
+	})
+}
+
+// withScheme completes a proxy as curl does.
+func withScheme(text string) string {
+	if strings.Contains(text, "://") {
+		return text
+	}
+	return "http://" + text
 }
 
 func wrongProxy(source string) error {

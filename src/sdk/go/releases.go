@@ -60,13 +60,23 @@ func (a *Agent) maintenanceDenial(tag string) string {
 	for _, job := range a.providers() {
 		proofs = append(proofs, job.response.proofs[tag])
 	}
-	released := a.config.ReleaseDate
 	for _, p := range append(proofs, a.state.proofs[tag]) {
-		if p != nil && p.Policy.MaintenanceUntil != "" && released > p.Policy.MaintenanceUntil {
-			const format = `This version was released on %s, but the maintenance of "%s" ended on %s; ` +
-				"use an older version, or renew the maintenance."
-			return fmt.Sprintf(format, released, tag, p.Policy.MaintenanceUntil)
+		if p == nil {
+			continue
+		}
+		if text := p.Policy.maintenanceText(tag, a.config.ReleaseDate); text != "" {
+			return text
 		}
 	}
 	return ""
+}
+
+// maintenanceText is empty unless the maintenance has ended before this release date.
+func (p *policy) maintenanceText(tag, released string) string {
+	if p.MaintenanceUntil == "" || released <= p.MaintenanceUntil {
+		return ""
+	}
+	const format = `This version was released on %s, but the maintenance of "%s" ended on %s; ` +
+		"use an older version, or renew the maintenance."
+	return fmt.Sprintf(format, released, tag, p.MaintenanceUntil)
 }

@@ -21,6 +21,8 @@ const (
 	beforeProxy = 900 * time.Millisecond
 	// How long the direct way gets while only the company's proxy has worked.
 	behindFirewall = 50 * time.Millisecond
+	// How long a login is not sent again to a proxy that has refused it. Repeated failures lock an account.
+	spareLogin = 15 * time.Minute
 )
 
 // directWay is what the direct connections have shown.
@@ -28,6 +30,10 @@ type directWay struct {
 	hasConnected bool
 	isBlocked    bool                 // Only the company's proxy has worked.
 	failsSince   map[string]time.Time // By URL, since the last response of a server.
+
+	// Why and when the company's proxy has turned down a request with a login.
+	refusal   error
+	refusedAt time.Time
 }
 
 func (d *directWay) note(url string, hasConnected bool) {
@@ -145,12 +151,19 @@ func (r route) connectDirectly(ctx context.Context, address string) (*tls.Conn, 
 func (r route) fallBack(ctx context.Context, address string, isPublic bool, direct error) (*tls.Conn, error) {
 	a := r.agent
 	var staysDirect, outwaitsProxy bool
+	var refusal error
 	r.locked(func() {
+		if time.Since(a.direct.refusedAt) < spareLogin {
+			refusal = a.direct.refusal
+		}
 		staysDirect = a.direct.isPromising(r.server.url, a.urls())
 		outwaitsProxy = a.hasReachedServer() || a.isBatchJob()
 	})
 	if staysDirect {
 		return nil, direct
+	}
+	if refusal != nil {
+		return nil, fmt.Errorf("%w, and %v", direct, refusal)
 	}
 	proxy, unusable := companyProxy(r.server.host, isPublic)
 	if unusable != nil {
@@ -170,6 +183,12 @@ func (r route) fallBack(ctx context.Context, address string, isPublic bool, dire
 	// The server may only be restarting. Nobody has chosen this proxy, so it must not end a wait for that.
 	if errors.Is(err, errDates) || details(err).Code == CodeUntrusted && !outwaitsProxy {
 		return nil, fmt.Errorf("%v, and %w", direct, err)
+	}
+	if details(err).Code == CodeUntrusted && proxy.User != nil {
+		r.locked(func() {
+			a.direct.refusal = err
+			a.direct.refusedAt = time.Now()
+		})
 	}
 	return nil, fmt.Errorf("%w, and %v", direct, err)
 }

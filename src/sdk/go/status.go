@@ -51,7 +51,7 @@ func (s Status) MayRestrict() bool {
 	return s.State == Expired || !s.EnforceFrom.IsZero() && !s.Now.Before(s.EnforceFrom)
 }
 
-// License is one license of the last answer.
+// License is one license of the last answer, or of a license file.
 type License struct {
 	Name          string
 	Count         int64 // How many the product may use now.
@@ -87,6 +87,9 @@ type Meter struct{ Tag, Unit, Period string }
 
 // Count tells how many of a license the product may use now. It never waits for the network.
 func (a *Agent) Count(tag string) int64 {
+	if a.files != nil && a.files.taken.has(tag) {
+		return a.Status().Licenses[tag].Count
+	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.refresh()
@@ -129,6 +132,15 @@ func (a *Agent) held(l granted) (int64, Reason) {
 
 // Status tells all that the agent knows. It never waits for the network.
 func (a *Agent) Status() Status {
+	status := a.serverStatus()
+	if a.files == nil || len(a.files.taken) == 0 || locked(a, func() bool { return a.closed }) {
+		return status
+	}
+	return a.files.addedTo(status)
+}
+
+// serverStatus lacks the licenses that a checkout has from license files.
+func (a *Agent) serverStatus() Status {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.refresh()

@@ -43,3 +43,9 @@ func machineID() string {
 
 // stateHome is where programs keep a user's state. It is no absolute path if the user has no home directory.
 func stateHome() string { return filepath.Join(os.Getenv("HOME"), "Library", "Application Support") }
+
+// licenseDirectory has the license files of all users.
+func licenseDirectory() string { return "/Library/Application Support/licraft/licenses" }
+
+// isLocalFileSystem matters only on Linux, where a directory can be taken over.
+func isLocalFileSystem(string) bool { return false }

@@ -45,3 +45,20 @@ func stateHome() string {
 	}
 	return filepath.Join(os.Getenv("HOME"), ".local", "state")
 }
+
+// licenseDirectory has the license files of all users.
+func licenseDirectory() string { return "/etc/licraft-licenses" }
+
+// isLocalFileSystem tells whether no other host can have written the directory.
+func isLocalFileSystem(directory string) bool {
+	var about syscall.Statfs_t
+	if syscall.Statfs(directory, &about) != nil {
+		return false
+	}
+	switch uint32(about.Type) {
+	// ext2 to ext4, XFS, Btrfs, ZFS, F2FS, eCryptfs, overlay and tmpfs.
+	case 0xEF53, 0x58465342, 0x9123683E, 0x2FC12FC1, 0xF2F52010, 0xF15F, 0x794C7630, 0x01021994:
+		return true
+	}
+	return false
+}

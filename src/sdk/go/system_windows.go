@@ -89,6 +89,17 @@ func machineID() string {
 // stateHome is where programs keep a user's state, or empty. A roaming profile does not copy it to other machines.
 func stateHome() string { return os.Getenv("LOCALAPPDATA") }
 
+// licenseDirectory has the license files of all users. It is empty if the environment does not tell.
+func licenseDirectory() string {
+	if data := os.Getenv("ProgramData"); filepath.IsAbs(data) {
+		return filepath.Join(data, "licraft", "licenses")
+	}
+	return ""
+}
+
+// isLocalFileSystem matters only on Linux, where a directory can be taken over.
+func isLocalFileSystem(string) bool { return false }
+
 // extended adds the prefix \\?\, without which Windows refuses more than 259 characters.
 func extended(path string) (string, error) {
 	// After the prefix, Windows resolves neither / nor "..". This call does.

@@ -160,6 +160,7 @@ func (a *Agent) post(ctx context.Context, p posting) ([]byte, error) {
 		ctx, cancel := context.WithTimeout(ctx, limit)
 		defer cancel()
 		winner, losers = contest.run(ctx, entrants)
+		noteAttempt(a.config.Log, append(losers, winner))
 	})
 	if winner.server != nil {
 		a.kept = winner.line
@@ -372,6 +373,10 @@ func (a *Agent) round(caller context.Context, try func(context.Context) error) e
 func (a *Agent) mismatch() error {
 	failures := a.failures()
 	a.outage = nil
+	return settingsMismatch(failures)
+}
+
+func settingsMismatch(failures string) error {
 	return fail(CodeUntrusted, "the settings do not fit the server: %s", failures)
 }
 

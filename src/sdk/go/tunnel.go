@@ -74,7 +74,7 @@ func requestTunnel(conn net.Conn, proxy *url.URL, address string) error {
 		return fail(CodeUntrusted, "it needs a login by NTLM or Kerberos, which licraft does not support; "+
 			"ask the network team to allow %s without a login", address)
 	case proxy.User != nil:
-		return fail(CodeUntrusted, "it rejects the name or the password")
+		return fail(CodeUntrusted, "the name or the password for the proxy is wrong; correct it in the proxy's URL")
 	}
 	return fail(CodeUntrusted, "it needs a name and a password: set %s=http://NAME:PASSWORD@HOST:PORT", proxyVariable)
 }

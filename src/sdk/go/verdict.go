@@ -1,12 +1,10 @@
 package licraft
 
 import (
-	"fmt"
 	"math"
 	"math/big"
 	"regexp"
 	"strings"
-	"time"
 )
 
 const (
@@ -82,19 +80,6 @@ func (p *policy) grace() int64 {
 	return times(*p.GraceDays, day)
 }
 
-// graceNotices are what to tell the user about those of the licenses that are in their grace period.
-func (a *Agent) graceNotices(licenses counts) (notices []string) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	for _, l := range a.state.Grant.Licenses {
-		if end := a.judge(l, a.now()).graceEnds; licenses.has(l.Tag) && end < forever {
-			lastDay := time.UnixMilli(end - 1).UTC().Format("2006-01-02")
-			notices = append(notices, fmt.Sprintf("The term of %s has ended. It works until %s (UTC). Ask your license administrator to renew it.", l.Tag, lastDay))
-		}
-	}
-	return notices
-}
-
 // limit cuts the verdict down to what was sold. With enforces, the license ends under every policy.
 func (v *verdict) limit(p *proof, now int64, enforces bool) {
 	paid := p.Terms.paidUntil(now)
@@ -153,6 +138,7 @@ type term struct {
 	Quantity, Start int64
 	End             *int64 // Exclusive.
 	GraceUntil      *int64 `json:"grace_until"` // Shortens the grace period. It equals End if the end is final.
+	Trial           bool
 }
 
 func (t term) isEmpty() bool { return t.Quantity == 0 || orForever(t.End) <= t.Start }
@@ -181,6 +167,18 @@ func (p *proof) isStopOfRunningTerm(stop, now int64) bool {
 		}
 	}
 	return false
+}
+
+// trialEnd is the end of the purchase around now, or else of the last one, if only trials give it. Otherwise it is forever.
+func (p *proof) trialEnd(now int64) int64 {
+	end := p.Terms.paidUntil(now)
+	from := least(now, end-1)
+	for _, t := range p.Terms {
+		if !t.isEmpty() && t.Start < end && from < orForever(t.End) && !t.Trial {
+			return forever
+		}
+	}
+	return end
 }
 
 // usableTerms are those whose grace period is not over.

@@ -132,6 +132,7 @@ type envelope struct {
 		X5c           [][]byte
 	}
 	signed, signature []byte
+	payload           []byte
 	proofs            json.RawMessage
 	authorized        json.RawMessage
 }
@@ -151,7 +152,7 @@ func (j jws) open(payload any) (_ *envelope, err error) {
 			return nil, err
 		}
 	}
-	e := &envelope{signed: j.signedBytes(), signature: parts[2], proofs: j.Proofs, authorized: j.Authorized}
+	e := &envelope{signed: j.signedBytes(), payload: parts[1], signature: parts[2], proofs: j.Proofs, authorized: j.Authorized}
 	if err := decodeStrictly(parts[0], &e.header); err != nil {
 		return nil, err
 	}
@@ -314,7 +315,7 @@ func (a *Agent) check(body []byte, r *request, hash string, withToken bool) (*an
 // their own.
 var optionalFields = []string{
 	"software_version", "release_date", "releases", "host", "machine", "authorize", "known_addresses",
-	"run_licenses", "run_of", "alone",
+	"run_licenses", "run_of", "alone", "former_machines",
 }
 
 // learn takes what each verified answer tells. It returns a refusal as an error.

@@ -31,9 +31,9 @@ func (a *Agent) Queue(ctx context.Context, limit time.Duration, licenses map[str
 // A permanent error ends the wait at once. An outage is an error only if it lasts until the limit.
 // If ctx ends first, the process leaves the queue, and keeps no more than it had before.
 func (a *Agent) Wait(ctx context.Context, limit time.Duration, licenses map[string]int64) error {
-	before := a.Status().counts().intersection(licenses)
+	before := a.serverStatus().counts().intersection(licenses)
 	err := a.wait(ctx, limit, licenses, func(Status) bool { return false })
-	if err == nil || ctx.Err() == nil || a.Status().ReadsOnly {
+	if err == nil || ctx.Err() == nil || a.serverStatus().ReadsOnly {
 		return err
 	}
 	leaving, cancel := context.WithTimeout(context.Background(), leaveWithin)
@@ -54,7 +54,7 @@ func (a *Agent) wait(ctx context.Context, limit time.Duration, licenses counts, 
 	begun := time.Now()
 	err := a.Queue(ctx, limit, licenses)
 	for !isPermanent(err) {
-		status := a.Status()
+		status := a.serverStatus()
 		isHeld := status.counts().covers(licenses)
 		left := limit - time.Since(begun)
 		// A reader has no place. It waits for the process that has the directory, or takes over.

@@ -94,16 +94,34 @@ type scope struct {
 	lastError *licraft.Error // Of any command.
 }
 
-func (s *scope) begin(ctx context.Context, folder, arguments string) (err error) {
+// in is the Config with the state directory of a command.
+func (s *scope) in(folder string) licraft.Config {
+	config := s.config
+	if config.Folder = folder; folder == "-" {
+		config.Folder = ""
+	}
+	return config
+}
+
+// starter is Checkout or StartCheckout.
+type starter func(context.Context, licraft.Config, map[string]int64, time.Duration) (*licraft.Seat, error)
+
+func (s *scope) begin(ctx context.Context, start starter, folder, arguments string) (err error) {
 	if err := s.end(); err != nil {
 		return err
 	}
-	if s.config.Folder = folder; folder == "-" {
-		s.config.Folder = ""
-	}
+	s.config = s.in(folder)
 	limit, licenses, _ := strings.Cut(arguments, " ")
-	s.seat, err = licraft.Checkout(ctx, s.config, counts(licenses), time.Duration(number(limit))*time.Millisecond)
+	s.seat, err = start(ctx, s.config, counts(licenses), time.Duration(number(limit))*time.Millisecond)
 	return err
+}
+
+// holder is the agent of the open checkout, or else that of the driver.
+func (s *scope) holder(agent *licraft.Agent) *licraft.Agent {
+	if s.seat != nil {
+		return s.seat.Agent()
+	}
+	return agent
 }
 
 // nest opens and closes a second checkout. All commands run in one goroutine, so it is nested in the first.
@@ -139,7 +157,17 @@ func run(ctx context.Context, agent *licraft.Agent, checkout *scope, line string
 	case "register":
 		return "", agent.Register(ctx, rest)
 	case "checkout":
-		return "", checkout.begin(ctx, first, others)
+		return "", checkout.begin(ctx, licraft.Checkout, first, others)
+	case "checkout-start":
+		return "", checkout.begin(ctx, licraft.StartCheckout, first, others)
+	case "notices":
+		return strings.Join(checkout.seat.Notices(), " | "), nil
+	case "machine-code":
+		return licraft.MachineCode()
+	case "available":
+		return availability(licraft.Available(ctx, checkout.in(first)))
+	case "checkout-available":
+		return availability(checkout.seat.Available(ctx))
 	case "nested":
 		return "", checkout.nest(ctx, rest)
 	case "ensure":
@@ -191,11 +219,11 @@ func run(ctx context.Context, agent *licraft.Agent, checkout *scope, line string
 	case "due":
 		return agent.Due().Milliseconds(), nil
 	case "count":
-		return agent.Count(rest), nil
+		return checkout.holder(agent).Count(rest), nil
 	case "attribute":
-		return agent.Status().Licenses[first].Attributes[others], nil
+		return checkout.holder(agent).Status().Licenses[first].Attributes[others], nil
 	case "license":
-		if license, ok := agent.Status().Licenses[first]; ok {
+		if license, ok := checkout.holder(agent).Status().Licenses[first]; ok {
 			return member(license, others), nil
 		}
 		return "", nil
@@ -213,13 +241,13 @@ func run(ctx context.Context, agent *licraft.Agent, checkout *scope, line string
 	case "outage":
 		return agent.Status().Outage, nil
 	case "may-restrict":
-		return agent.Status().MayRestrict(), nil
+		return checkout.holder(agent).Status().MayRestrict(), nil
 	case "reads-only":
 		return agent.Status().ReadsOnly, nil
 	case "storage-failure":
 		return agent.Status().StorageFailure, nil
 	case "state":
-		return agent.Status().State, nil
+		return checkout.holder(agent).Status().State, nil
 	case "export":
 		file, err := export(ctx, agent, others)
 		if err != nil {
@@ -234,6 +262,14 @@ func run(ctx context.Context, agent *licraft.Agent, checkout *scope, line string
 		return "", agent.Import(ctx, file)
 	}
 	return "", fmt.Errorf("the command %q is unknown; see the README of the conformance run", command)
+}
+
+func availability(licenses []licraft.Availability, err error) (string, error) {
+	var words []string
+	for _, license := range licenses {
+		words = append(words, fmt.Sprintf("%s=%d/%d", license.Tag, license.Free, license.Owned))
+	}
+	return strings.Join(words, " "), err
 }
 
 func member(license licraft.License, name string) string {
