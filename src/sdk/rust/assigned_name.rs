@@ -33,8 +33,12 @@ pub(super) fn former_name(folder: &Path) -> Option<String> {
 
 /// The directory to use for `folder`, which has the [`substitute`]. `present` has the present host name instead.
 pub(super) fn take_over(folder: PathBuf, present: &Path) -> PathBuf {
-    if folder.symlink_metadata().is_ok() {
+    if folder.exists() {
         return folder;
+    }
+    // A user who starts afresh deletes the directory, and leaves the link. If this fails, opening it reports why.
+    if folder.is_symlink() {
+        _ = std::fs::remove_file(&folder);
     }
     let Some(former) = best_candidate(present) else { return folder };
     let linked = std::os::unix::fs::symlink(former.file_name().unwrap_or_default(), &folder);

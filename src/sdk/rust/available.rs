@@ -2,11 +2,14 @@
 
 use crate::checkout::{add_defaults, choose_connection};
 use crate::default_folder::default_folder;
-use crate::environment::is_registered;
+use crate::environment::{Connections, is_registered};
+use crate::folder::Folder;
 use crate::license_files::LicenseFiles;
-use crate::{Client, support};
+use crate::opened::Opened;
+use crate::seat_files::SeatFiles;
+use crate::{Client, Clock, identity, now, support};
 use agent::pools::Detail;
-use agent::{AgentError, Availability, Setup};
+use agent::{AgentError, Availability, Core, Setup};
 use std::path::Path;
 use std::time::Duration;
 
@@ -31,12 +34,21 @@ fn ask_server(
 ) -> Result<Vec<Availability>, AgentError> {
     let folder = folder.filter(|folder| !folder.as_os_str().is_empty());
     choose_connection(&mut setup, folder)?;
-    let directory = folder.map(Path::to_owned).or_else(|| default_folder(&setup).ok()).unwrap_or_default();
-    // A token is enough, and a question should leave no directory behind.
-    setup.ephemeral |= directory.as_os_str().is_empty() || !is_registered(&directory)?;
     let server_wait = setup.server_wait_ms.map_or(Duration::MAX, Duration::from_millis);
-    let client = Client::open_with(&directory, setup)?;
-    if !client.can_query() {
+    let directory =
+        if setup.ephemeral { None } else { folder.map(Path::to_owned).or_else(|| default_folder(&setup).ok()) };
+    // A registration outlasts its token.
+    if let Some(path) = directory
+        && is_registered(&path)?
+    {
+        match Client::reading(Folder { path }, setup.clone())?.available_within(server_wait) {
+            Err(error) if error.is_unknown_product() && setup.connection.is_some() => {}
+            result => return result,
+        }
+    }
+    let has_token = setup.connection.is_some();
+    let client = Client::open_job(setup)?;
+    if !has_token {
         return Err(client.connections.all_skipped().unwrap_or_else(|| files.coverage().0.no_connection(None)));
     }
     client.available_within(server_wait)
@@ -60,8 +72,13 @@ pub(super) fn with_files(
 }
 
 impl Client {
-    fn can_query(&self) -> bool {
-        self.status().instance.is_some() || self.read_core(|core, _| core.query_token()).is_some()
+    /// With a copy of the state in `folder`, which stays as it is.
+    fn reading(folder: Folder, mut setup: Setup) -> Result<Self, AgentError> {
+        identity::add_default_names(&mut setup)?;
+        let state = folder.state().map_err(AgentError::State)?;
+        let clock: Clock = Box::new(now);
+        let opened = Opened::of_job(Core::open_with(state.as_deref(), setup, now())?, Connections::default(), &clock)?;
+        Ok(Self::new(opened, None, SeatFiles::default(), clock))
     }
 
     /// The licenses of the server that the customer owns.

@@ -122,13 +122,16 @@ fn support(run: &mut Run) -> Result<()> {
     let has_failure = written.lines().any(|line| line.contains(&server) && line.contains(ISSUER));
     ensure!(has_failure, "no line of the support file says why {server} has failed");
 
-    let state: Value = serde_json::from_slice(&fs::read(run.path("checkout/agent.json"))?)?;
+    // Go and Java have their own formats, and Java's key is a JWK.
+    let state = fs::read(run.path("checkout/agent.json")).or_else(|_| fs::read(run.path("checkout/state.json")))?;
+    let state: Value = serde_json::from_slice(&state)?;
+    let key = [&state["key"], &state["Key"], &state["key"]["d"]].into_iter().find_map(Value::as_str);
     let seat_key = URL_SAFE_NO_PAD.encode(run.seat_key.as_ref().context("no response had a key")?.0);
     for (what, secret) in [
         ("the token", TOKEN),
         ("the password", PASSWORD),
         ("the encoded password", &STANDARD.encode(format!("ann:{PASSWORD}"))),
-        ("the private key", state["key"].as_str().context("the state has no key")?),
+        ("the private key", key.context("the state has no key")?),
         ("the key of the seats", &seat_key),
     ] {
         ensure!(!written.contains(secret), "the support file has {what}");
