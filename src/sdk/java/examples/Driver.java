@@ -15,12 +15,15 @@ import java.time.LocalDate;
 import java.time.temporal.ChronoUnit;
 import java.util.Arrays;
 import java.util.HashMap;
+import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
+import java.util.stream.Collectors;
 import licraft.Agent;
+import licraft.Availability;
 import licraft.Builder;
 import licraft.Checkout;
 import licraft.Clocks;
@@ -33,6 +36,7 @@ import licraft.Status;
 public final class Driver {
     private static Builder checkoutSettings;
     private static Checkout checkout;
+    private static boolean isCheckoutOpen;
     private static Optional<DenialCause> errorCause = Optional.empty();
     private static boolean needsConnection;
 
@@ -89,14 +93,26 @@ public final class Driver {
         return builder;
     }
 
+    private static Builder withRealClocks(String[] args, String folder) {
+        Map<String, String> options = pairs(args, 0);
+        options.put("folder", folder);
+        options.remove("clock");
+        return builder(options);
+    }
+
     private static String checkout(String[] args, String[] words) throws LicenseException, InterruptedException {
         checkin();
-        Map<String, String> options = pairs(args, 0);
-        options.put("folder", words[1]);
-        options.remove("clock");
-        checkoutSettings = builder(options);
-        checkout = checkoutSettings.checkout(Duration.ofMillis(Long.parseLong(words[2])), counts(words, 3));
+        checkoutSettings = withRealClocks(args, words[1]);
+        Duration limit = Duration.ofMillis(Long.parseLong(words[2]));
+        checkout = words[0].equals("checkout-start")
+                ? checkoutSettings.start(limit, counts(words, 3)) : checkoutSettings.checkout(limit, counts(words, 3));
+        isCheckoutOpen = true;
         return "ok";
+    }
+
+    private static Checkout openCheckout() {
+        if (!isCheckoutOpen) throw new IllegalArgumentException("The driver has no checkout.");
+        return checkout;
     }
 
     private static String nested(String[] words) throws LicenseException, InterruptedException {
@@ -107,13 +123,19 @@ public final class Driver {
 
     private static String checkin() {
         if (checkout != null) checkout.close();
+        isCheckoutOpen = false;
         return "ok";
     }
 
     private static String answer(Agent agent, String[] args, String[] words) throws InterruptedException {
+        Agent shown = isCheckoutOpen ? checkout.agent() : agent;
         try {
             return switch (words[0]) {
-                case "checkout" -> checkout(args, words);
+                case "checkout", "checkout-start" -> checkout(args, words);
+                case "machine-code" -> "ok " + Agent.machineCode();
+                case "available" -> okAvailable(withRealClocks(args, words[1]).available());
+                case "checkout-available" -> okAvailable(openCheckout().available());
+                case "notices" -> ("ok " + String.join(" | ", openCheckout().notices())).strip();
                 case "nested" -> nested(words);
                 case "ensure" -> {
                     checkout.ensure();
@@ -134,8 +156,8 @@ public final class Driver {
                 case "due" -> "ok " + agent.due().toMillis();
                 case "place" -> "ok " + agent.place();
                 case "cancel" -> "ok " + cancel(agent, Long.parseLong(words[1]), counts(words, 2));
-                case "count" -> "ok " + agent.count(words[1]);
-                case "state" -> "ok " + agent.status().state().name().toLowerCase(Locale.ROOT).replace('_', '-');
+                case "count" -> "ok " + shown.count(words[1]);
+                case "state" -> "ok " + shown.status().state().name().toLowerCase(Locale.ROOT).replace('_', '-');
                 case "outage" -> ok(agent.status().outage());
                 case "reads-only" -> "ok " + agent.readsOnly();
                 case "storage-failure" -> ok(agent.storageFailure());
@@ -143,9 +165,9 @@ public final class Driver {
                         .findFirst().flatMap(Status.Refusal::cause));
                 case "error-cause" -> okCause(errorCause);
                 case "needs-connection" -> "ok " + needsConnection;
-                case "may-restrict" -> "ok " + agent.status().mayRestrict();
-                case "attribute" -> ok(license(agent, words[1]).map(license -> license.attributes().get(words[2])));
-                case "license" -> ok(license(agent, words[1]).flatMap(license -> member(license, words[2])));
+                case "may-restrict" -> "ok " + shown.status().mayRestrict();
+                case "attribute" -> ok(license(shown, words[1]).map(license -> license.attributes().get(words[2])));
+                case "license" -> ok(license(shown, words[1]).flatMap(license -> member(license, words[2])));
                 default -> {
                     perform(agent, words);
                     yield "ok";
@@ -173,6 +195,11 @@ public final class Driver {
 
     private static String ok(Optional<?> value) {
         return value.map(present -> "ok " + present).orElse("ok");
+    }
+
+    private static String okAvailable(List<Availability> licenses) {
+        return licenses.stream().map(license -> " " + license.tag() + "=" + license.free() + "/" + license.owned())
+                .collect(Collectors.joining("", "ok", ""));
     }
 
     private static String okCause(Optional<DenialCause> cause) {

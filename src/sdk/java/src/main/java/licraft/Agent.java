@@ -4,6 +4,7 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
@@ -24,6 +25,7 @@ import licraft.Calls.Work;
 public final class Agent implements AutoCloseable {
     /** Only a checkout replaces it, between two calls. So a call must read it inside its work. */
     private volatile Core core;
+    private final FromFiles files;
     private volatile boolean isClosed;
     private final Calls calls = new Calls(this::store);
     private final Semaphore changed = new Semaphore(0);
@@ -33,8 +35,21 @@ public final class Agent implements AutoCloseable {
         Core from(Core former) throws LicenseException;
     }
 
-    Agent(Core core) {
+    Agent(Core core, FromFiles files) {
         this.core = core;
+        this.files = files;
+    }
+
+    /**
+     * The code of this machine, for which a vendor issues a license file. It is the same for every user and product.
+     *
+     * @throws LicenseException if the machine has no ID, as in some containers
+     */
+    public static String machineCode() throws LicenseException {
+        String code = Machine.code();
+        if (code != null) return code;
+        throw new LicenseException("invalid", "The machine code is unknown, because this machine has no machine ID."
+                + " In a container, mount /etc/machine-id of the host.");
     }
 
     /**
@@ -79,8 +94,7 @@ public final class Agent implements AutoCloseable {
     public Status register() throws LicenseException, InterruptedException {
         if (settings().token() != null) return register(settings().token());
         if (settings().allSkipped() != null) throw settings().allSkipped().again();
-        throw LicenseException.noConnection("No connection string is set. Ask your license administrator for one, and"
-                + " enter it in the product or set " + ConnectionString.VARIABLE + ".");
+        throw LicenseException.noConnection("No connection string is set. " + LicenseException.ASK_FOR_CONNECTION);
     }
 
     /** Like {@link #register()}, but a job registers only with its next request, which the registration carries. */
@@ -126,7 +140,7 @@ public final class Agent implements AutoCloseable {
     public Status await(Duration limit, Map<String, ? extends Number> counts)
             throws LicenseException, InterruptedException {
         Counts licenses = Counts.checked(counts);
-        Counts before = licenses.intersection(licenses.map(this::count));
+        Counts before = licenses.intersection(licenses.map(core::count));
         try {
             new Waiter(this, licenses, deadline(limit)).await(() -> false);
             return status();
@@ -316,12 +330,21 @@ public final class Agent implements AutoCloseable {
 
     /** How many of this license the product may use now. {@link Status#expires()} does not change it. */
     public long count(String tag) {
-        return core.count(tag);
+        return files.taken().has(tag) && !isClosed ? files.count(tag) : core.count(tag);
     }
 
     /** What the agent knows now. */
     public Status status() {
-        return core.status();
+        return isClosed ? core.status() : files.addTo(core.status());
+    }
+
+    /**
+     * The licenses of the server that the customer owns. It takes no seat and records no denial. The product needs a
+     * registration or a connection string. It does not wait for other calls.
+     */
+    public List<Availability> available() throws LicenseException, InterruptedException {
+        if (isClosed) throw LicenseException.closed();
+        return core.poolQuery().run(State.NEVER);
     }
 
     /** Why the directory or a file with inherited seats cannot be used. Stored licenses stay. */
@@ -341,6 +364,7 @@ public final class Agent implements AutoCloseable {
     public void close() throws LicenseException {
         isClosed = true;
         wake();
+        files.close();
         core.close();
     }
 
@@ -425,7 +449,11 @@ public final class Agent implements AutoCloseable {
             calls.run(Math.min(patience, core.exchange().timeout()), shortcut, work);
             core.schedule().tidy();
             return status();
+        } catch (LicenseException e) {
+            Support.note("failure", e::getMessage);
+            throw e;
         } finally {
+            Support.noteState(this::status);
             wake();
         }
     }

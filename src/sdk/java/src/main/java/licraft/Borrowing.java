@@ -1,6 +1,6 @@
 package licraft;
 
-import java.time.temporal.ChronoUnit;
+import java.util.List;
 import java.util.Optional;
 import java.util.OptionalInt;
 import licraft.Status.License;
@@ -25,7 +25,7 @@ record Borrowing(Agent agent, Placement placement, Counts licenses) {
 
     /** All borrowed licenses that the product can use, including those of other checkouts. */
     Counts borrowed() {
-        return agent.store().current().borrowed().filter(tag -> agent.count(tag) > 0);
+        return agent.store().current().borrowed().filter(tag -> agent.core().count(tag) > 0);
     }
 
     /** Borrowed licenses must work offline. */
@@ -66,27 +66,18 @@ record Borrowing(Agent agent, Placement placement, Counts licenses) {
 
     /**
      * Does what the variable asks for, with the licenses that the checkout has just got, because a request to borrow
-     * cannot wait in the queue. After a denial, the product works on with its lease.
+     * cannot wait in the queue. After a denial, the product works on with its lease. Returns what to tell the user.
      */
-    void obeyVariable(int days) throws LicenseException, InterruptedException {
-        if (days == 0) {
-            end().ifPresent(Agent::warn);
-            return;
-        }
-        if (needsNoServer()) return;
-        if (usesJobSeats()) {
-            Agent.warn(VARIABLE + " is ignored, because a job cannot borrow.");
-            return;
-        }
-        if (agent.status().pending()) {
-            Agent.warn(VARIABLE + " is ignored, because no server responds.");
-            return;
-        }
+    List<String> obeyVariable(int days) throws LicenseException, InterruptedException {
+        if (days == 0) return end().stream().toList();
+        if (needsNoServer()) return List.of();
+        if (usesJobSeats()) return List.of(VARIABLE + " is ignored, because a job cannot borrow.");
+        if (agent.status().pending()) return List.of(VARIABLE + " is ignored, because no server responds.");
         try {
             Status status = request(days);
-            for (String tag : licenses.byTag().keySet()) Agent.warn(notice(status, tag));
+            return licenses.byTag().keySet().stream().map(tag -> notice(status, tag)).toList();
         } catch (LicenseException e) {
-            Agent.warn("Borrowing has failed: " + e.getMessage());
+            return List.of("Borrowing has failed: " + e.getMessage());
         }
     }
 
@@ -119,6 +110,6 @@ record Borrowing(Agent agent, Placement placement, Counts licenses) {
         }
         License license = status.licenses().get(tag);
         if (license == null || license.borrowedUntil().isEmpty()) return tag + " is not borrowed.";
-        return tag + " is borrowed until " + license.borrowedUntil().get().truncatedTo(ChronoUnit.SECONDS) + ".";
+        return Wording.borrowed(tag, license.borrowedUntil().get().toEpochMilli());
     }
 }

@@ -63,6 +63,24 @@ public final class Builder {
             return names.user(s);
         }
 
+        /** The fingerprint of the vendor root, or null before the first response to a product for any vendor. */
+        String root(State s) {
+            return root == null ? s.root : root;
+        }
+
+        /** Null if the serial number is the device. */
+        String machineHash(State s) {
+            return sendsMachine(s) ? names.machine().hash(root(s)) : null;
+        }
+
+        List<String> formerMachineHashes(State s) {
+            return sendsMachine(s) ? names.machine().formerHashes(root(s)) : List.of();
+        }
+
+        private boolean sendsMachine(State s) {
+            return names.machine() != null && root(s) != null && (ephemeral || SerialNumber.isRandom(s));
+        }
+
         void needServer() throws LicenseException {
             if (!urls().isEmpty()) return;
             if (allSkipped != null) throw allSkipped.again();
@@ -212,12 +230,13 @@ public final class Builder {
     }
 
     /**
-     * A proxy: {@code http://HOST:PORT} or {@code http://NAME:PASSWORD@HOST:PORT}, with percent-encoding. The default
-     * is {@code LICRAFT_PROXY}. Without both, a server on the internet that the direct way does not reach is tried
-     * through {@code HTTPS_PROXY}, or else through the proxy of {@link java.net.ProxySelector#getDefault}.
+     * A proxy: {@code http://HOST:PORT} or {@code http://NAME:PASSWORD@HOST:PORT}. In the login, only {@code / ? # %}
+     * need percent-encoding. The default is {@code LICRAFT_PROXY}. Without both, a server on the internet that the
+     * direct way does not reach is tried through {@code HTTPS_PROXY}, or else through the proxy of
+     * {@link java.net.ProxySelector#getDefault}.
      */
     public Builder proxy(String url) {
-        proxy = address(url, "http");
+        proxy = ProxyChoice.url(url);
         return this;
     }
 
@@ -271,14 +290,21 @@ public final class Builder {
     /** Reads the state, or creates it. It sends nothing. Several agents can share it, each with its own requests. */
     public Agent open() throws LicenseException {
         checkRoot();
-        Path directory = directory();
-        if (directory == null && !isOnlyForJobs) throw DefaultFolder.missing();
-        Setup setup = setup();
-        return new Agent(setup.open(directory, setup.findServer(directory), Role.AGENT));
+        Support.noteSettings(setup(null), serverWait);
+        try {
+            Path directory = directory();
+            if (directory == null && !isOnlyForJobs) throw DefaultFolder.missing();
+            Setup setup = setup(directory);
+            return new Agent(setup.open(directory, setup.findServer(directory), Role.AGENT), FromFiles.NONE);
+        } catch (LicenseException | IllegalArgumentException e) {
+            Support.note("opening", e::getMessage);
+            throw e;
+        }
     }
 
     /**
-     * Registers if needed, and gets all of these licenses. It waits up to the limit for seats and for the server.
+     * Gets all of these licenses, from the license files of the machine or else from the server. It registers if
+     * needed, and waits up to the limit for seats and for the server.
      * With a token for jobs, it runs as a job and ignores the directory. If a license is counted by run, each
      * checkout holds its own seats, but one that starts on the thread of an open checkout uses that checkout's seats.
      * If {@code LICRAFT_BORROW} is set, it does what {@link Checkout#borrow} does.
@@ -287,21 +313,66 @@ public final class Builder {
      */
     public Checkout checkout(Duration limit, Map<String, ? extends Number> licenses)
             throws LicenseException, InterruptedException {
+        return prepare(limit, licenses).open();
+    }
+
+    /**
+     * Like {@link #checkout}, but returns at once, so that the product can show {@link Checkout#notices} during the
+     * wait. {@link Checkout#ensure} has the result, and {@link Checkout#close} cancels the wait. Close the checkout
+     * after a failure too.
+     */
+    public Checkout start(Duration limit, Map<String, ? extends Number> licenses) throws LicenseException {
+        return prepare(limit, licenses).start();
+    }
+
+    /**
+     * The licenses that the customer owns, sorted by tag, from the license files and from the server. Unlike a
+     * checkout, it takes no seat and records no denial. It waits for a server up to the {@link #timeout}, or the
+     * {@link #serverWait} if that is shorter.
+     *
+     * @throws LicenseException if the server refuses or does not respond, or there is none, unless a license file has a
+     *     license
+     */
+    public List<Availability> available() throws LicenseException, InterruptedException {
+        checkRoot();
+        return inventory().list(null);
+    }
+
+    private Inventory inventory() {
+        Setup setup = setup(null);
+        Support.noteSettings(setup, serverWait);
+        return new Inventory(setup, folder, isOnlyForJobs, LicenseFiles.find(setup), serverWait);
+    }
+
+    /** Reads the license files, and opens the state. It sends nothing. */
+    private Checkout prepare(Duration limit, Map<String, ? extends Number> licenses) throws LicenseException {
         Objects.requireNonNull(limit, "limit");
         checkRoot();
         Counts counts = Counts.checked(licenses);
+        Inventory inventory = inventory();
+        Support.note("licenses", counts.byTag()::toString);
+        try {
+            return prepare(limit, inventory, FromFiles.take(inventory.files(), counts));
+        } catch (LicenseException | IllegalArgumentException e) {
+            Support.note("checkout", e::getMessage);
+            throw e;
+        }
+    }
+
+    private Checkout prepare(Duration limit, Inventory inventory, FromFiles files) throws LicenseException {
         OptionalInt borrowDays = Borrowing.days();
-        Path directory = directory();
-        Setup setup = setup();
-        Setup.Lookup found = setup.findServer(directory);
+        // With all licenses from files, the agent stays in memory and never registers.
+        Path directory = files.hasAll() ? null : directory();
+        Setup setup = setup(directory);
+        Setup.Lookup found = files.hasAll() ? new Setup.Lookup(connection, null) : setup.findServer(directory);
         // Inside `licraft agent run`, a product without a connection string uses the seats of that job, and leaves no
         // directory behind.
         boolean isJob = found.server() == null
                 ? folder == null && !Placement.hasState(directory) : found.server().isForJobs;
-        Role role = Role.checkout(counts);
+        Role role = Role.checkout(files.rest());
         var placement = new Placement(setup, found, role, directory, this::noDirectory);
-        var agent = new Agent(isJob ? setup.open(null, found, role) : placement.open());
-        return Checkout.open(agent, placement, limit, serverWait, counts, borrowDays);
+        Core core = isJob || files.hasAll() ? setup.open(null, found, role) : placement.open();
+        return new Checkout(new Agent(core, files), placement, files, inventory, limit, borrowDays);
     }
 
     /** Null for a job, and for a user without a home directory. */
@@ -309,9 +380,11 @@ public final class Builder {
         return folder != null || isOnlyForJobs ? folder : DefaultFolder.find(pid, root);
     }
 
-    private Setup setup() {
+    /** The directory is the result of {@link #directory}, or null. */
+    private Setup setup(Path directory) {
+        String formerHost = folder == null && directory != null ? AssignedName.formerName(directory) : null;
         return new Setup(pid, serial, new Names.Choice(user, sendsLoginName), new Names.Choice(hostName, sendsHostName),
-                connection, productType, version, releaseDate, requireProof, enforce, urls, caFingerprints,
+                formerHost, connection, productType, version, releaseDate, requireProof, enforce, urls, caFingerprints,
                 caCertificates, root, proxy, label, devices, sender, timeout, clocks);
     }
 

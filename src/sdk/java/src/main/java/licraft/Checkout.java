@@ -2,13 +2,13 @@ package licraft;
 
 import java.time.Duration;
 import java.util.Comparator;
-import java.util.HashSet;
 import java.util.List;
 import java.util.Optional;
 import java.util.OptionalInt;
 import java.util.Set;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
 import licraft.Status.Refusal;
@@ -33,66 +33,135 @@ public final class Checkout implements AutoCloseable {
 
     private final Agent agent;
     private final Placement placement;
+    private final FromFiles files;
+    private final Inventory inventory;
+    /** Those that no license file covers. */
     private final Counts licenses;
-    private final Thread renewer = new Thread(this::renew, "licraft-checkout");
+    private final Thread renewer = new Thread(this::work, "licraft-checkout");
     private final Duration limit;
     private final long serverWait;
+    private final OptionalInt borrowDays;
     private final Borrowing borrowing;
     private final Silence silence;
-    private final OutageNotices outageNotices;
-    /** The notices in the log. */
-    private final Set<String> told = new HashSet<>();
+    private final Notices notices;
+    /** The end of the first wait for the licenses. */
+    private final CompletableFuture<Void> started = new CompletableFuture<>();
     /** Requests for reclaimed seats, each with its failure or null. The thread makes them, so that close ends them. */
     private final BlockingQueue<CompletableFuture<LicenseException>> comebacks = new LinkedBlockingQueue<>();
+    /** Published if a license is counted by run. Otherwise, other checkouts share the directory, or are other jobs. */
+    private final Offer offer;
     /** The number of jobs around the product at its start, or 0 if they provide none of its licenses. */
     private int providers;
-    /** Null unless a license is counted by run. Otherwise, other checkouts share the directory, or are other jobs. */
-    private Offer offer;
     private volatile boolean isReleased;
     /** Why the last wait for a lost license has failed. */
     private volatile LicenseException failure;
 
-    private Checkout(Agent agent, Placement placement, Duration limit, long serverWait, Counts licenses) {
-        this.limit = limit;
-        this.serverWait = serverWait;
+    /** Takes over the agent. The product's thread must then call {@link #open} or {@link #start}. */
+    Checkout(Agent agent, Placement placement, FromFiles files, Inventory inventory, Duration limit,
+            OptionalInt borrowDays) {
         this.agent = agent;
-        this.licenses = licenses;
         this.placement = placement;
+        this.files = files;
+        this.inventory = inventory;
+        this.limit = limit;
+        this.borrowDays = borrowDays;
+        licenses = files.rest();
+        serverWait = inventory.serverWait();
         borrowing = new Borrowing(agent, placement, licenses);
         silence = store().silence;
-        outageNotices = new OutageNotices(silence);
+        notices = new Notices(agent, files);
+        offer = new Offer(agent);
+        renewer.setDaemon(true);
     }
 
-    /** Takes over the agent, and closes it after a failure. */
-    static Checkout open(Agent agent, Placement placement, Duration limit, long serverWait, Counts licenses,
-            OptionalInt borrowDays) throws LicenseException, InterruptedException {
-        var checkout = new Checkout(agent, placement, limit, serverWait, licenses);
+    /** Gets the licenses on this thread, and closes the checkout after a failure. */
+    Checkout open() throws LicenseException, InterruptedException {
         boolean opened = false;
         try {
-            checkout.outageNotices.tellDuring(() -> checkout.start(borrowDays));
-            checkout.tellGrace();
-            if (!licenses.map(agent::inherited).isEmpty()) checkout.providers = agent.outerJobs();
-            if (agent.core().countsRuns()) checkout.offer = Offer.publish(agent);
-            checkout.renewer.setDaemon(true);
-            checkout.renewer.start();
+            begin();
+            renewer.start();
             opened = true;
-            return checkout;
+            return this;
         } finally {
-            if (!opened) checkout.close();
+            if (!opened) close();
         }
     }
 
-    private void start(OptionalInt borrowDays) throws LicenseException, InterruptedException {
+    /** Gets the licenses on the thread that then renews them. */
+    Checkout start() {
+        renewer.start();
+        return this;
+    }
+
+    private void work() {
+        try {
+            if (!started.isDone()) begin();
+        } catch (LicenseException | InterruptedException | RuntimeException | Error e) {
+            started.completeExceptionally(e);
+            return;
+        }
+        renew();
+    }
+
+    private void begin() throws LicenseException, InterruptedException {
+        try {
+            if (!files.hasAll()) notices.tellDuring(this::acquireAndBorrow);
+            Support.note("checkout", () -> "it has its licenses");
+        } catch (LicenseException e) {
+            Support.note("checkout", e::getMessage);
+            notices.tellFailure(e);
+            throw e;
+        } finally {
+            Support.noteState(agent::status);
+        }
+        notices.forgetWait();
+        notices.tellNews();
+        if (!licenses.map(agent::inherited).isEmpty()) providers = agent.outerJobs();
+        if (agent.core().countsRuns()) offer.publish();
+        started.complete(null);
+    }
+
+    private void acquireAndBorrow() throws LicenseException, InterruptedException {
         acquireForWork();
         if (borrowDays.isEmpty()) return;
-        borrowing.obeyVariable(borrowDays.getAsInt());
+        notices.tellBorrowing(borrowing.obeyVariable(borrowDays.getAsInt()));
         // The response to the return can deny a license, for example because it has expired.
-        if (borrowDays.getAsInt() == 0 && !isHeld()) acquireForWork();
+        if (borrowDays.getAsInt() == 0 && !agent.holds(licenses)) acquireForWork();
+    }
+
+    private void awaitStart() throws LicenseException, InterruptedException {
+        try {
+            started.get();
+        } catch (ExecutionException e) {
+            requireOpen();
+            if (e.getCause() instanceof LicenseException cause) throw cause.again();
+            if (e.getCause() instanceof RuntimeException cause) throw cause;
+            throw new IllegalStateException("The checkout's thread has ended. Start a new checkout.", e.getCause());
+        }
+    }
+
+    private void requireOpen() {
+        if (isReleased) throw new IllegalStateException("The checkout is closed.");
     }
 
     /** False while a license is lost, reclaimed or freed. The checkout waits for a lost one unless it is idle. */
     public boolean isHeld() {
-        return !isReleased && agent.holds(licenses);
+        return !isReleased && agent.holds(licenses) && files.isHeld();
+    }
+
+    /**
+     * What a product should show its user: a trial, the last day of a grace period or of a borrowed license, and the
+     * result of {@code LICRAFT_BORROW}. While a license is missing, it also has the queue position, that no server can
+     * be reached, and why a license file does not help. It never waits for the network. The log gets them too.
+     */
+    public List<String> notices() {
+        return isReleased ? List.of() : notices.all();
+    }
+
+    /** Like {@link Builder#available}. The seats of this checkout are not free. */
+    public List<Availability> available() throws LicenseException, InterruptedException {
+        requireOpen();
+        return inventory.list(agent);
     }
 
     /**
@@ -105,17 +174,19 @@ public final class Checkout implements AutoCloseable {
 
     /**
      * Returns at once while the licenses are held. It waits for one that is lost, as after a suspension. It ends
-     * {@link #idle}, and requests reclaimed or freed seats as at the start.
+     * {@link #idle}, and requests reclaimed or freed seats as at the start. After {@link Builder#start}, it waits for
+     * the result.
      */
     public void ensure() throws LicenseException, InterruptedException {
+        awaitStart();
         if (isResting()) wake();
         long begun = store().boot();
         long until = Math.max(agent.deadline(limit), begun + agent.settings().timeout());
-        while (!isHeld()) {
+        while (isReleased || !agent.holds(licenses)) {
             LicenseException cause = failure;
-            if (isReleased) throw new IllegalStateException("The checkout is closed.");
+            requireOpen();
             if (cause != null) throw cause;
-            outageNotices.tell();
+            notices.tellWait();
             long silent = Math.min(silence.reportedLength(), store().boot() - begun);
             if (silent > 0 && silent >= serverWait) throw silence.unreachable(silent, null);
             if (store().boot() >= until) checkHeld();
@@ -123,7 +194,8 @@ public final class Checkout implements AutoCloseable {
             // A freed seat can be given up while this waits.
             if (!store().get().reclaimed.isEmpty()) wake();
         }
-        outageNotices.forget();
+        notices.forgetWait();
+        files.ensure();
     }
 
     /**
@@ -136,17 +208,21 @@ public final class Checkout implements AutoCloseable {
      */
     public Status borrow(int days) throws LicenseException, InterruptedException {
         Limits.number("number of days", days, 0, Borrowing.MAX_DAYS);
-        if (isReleased) throw new IllegalStateException("The checkout is closed.");
-        if (days == 0) {
-            borrowing.end();
-            return status();
-        }
+        requireOpen();
+        // A license file needs no network anyway.
+        if (files.hasAll()) return status();
+        if (days == 0) borrowing.end();
+        else borrowFor(days);
+        notices.forgetBorrowing();
+        return status();
+    }
+
+    private void borrowFor(int days) throws LicenseException, InterruptedException {
         if (borrowing.usesJobSeats()) throw new LicenseException("not-borrowable", "A job cannot borrow its licenses.");
         // A request to borrow cannot wait in the queue.
         checkHeld();
         Optional<Refusal> denial = borrowing.borrow(days);
         if (denial.isPresent()) throw denied(denial.get());
-        return status();
     }
 
     /** What the agent knows now. */
@@ -173,7 +249,7 @@ public final class Checkout implements AutoCloseable {
     public synchronized void release() throws LicenseException {
         if (isReleased) return;
         isReleased = true;
-        if (offer != null) offer.withdraw();
+        offer.withdraw();
         renewer.interrupt();
         boolean isInterrupted = Thread.interrupted();
         try (agent) {
@@ -206,7 +282,7 @@ public final class Checkout implements AutoCloseable {
         var outcome = new CompletableFuture<LicenseException>();
         comebacks.add(outcome);
         while (!outcome.isDone() && renewer.isAlive()) {
-            outageNotices.tell();
+            notices.tellWait();
             Thread.sleep(20);
         }
         LicenseException cause = outcome.getNow(null);
@@ -229,7 +305,7 @@ public final class Checkout implements AutoCloseable {
         boolean mayHold = isRegistered() || Carried.mayHaveSeats(store().get());
         if (!mayHold || agent.readsOnly() || borrowing.needsNoServer()) return;
         agent.limitTimeout(RELEASE_TIMEOUT);
-        if (status().licenses().values().stream().anyMatch(license -> license.borrowedUntil().isEmpty())) {
+        if (agent.core().status().licenses().values().stream().anyMatch(license -> license.borrowedUntil().isEmpty())) {
             sendRelease();
             return;
         }
@@ -322,7 +398,7 @@ public final class Checkout implements AutoCloseable {
             throws LicenseException, InterruptedException {
         try {
             forgetFutureTime();
-            if (isUnknown || !isRegistered() && !agent.holds(licenses)) agent.registerForCheckout();
+            if (isUnknown || !isRegistered() && !agent.holds(licenses)) register();
             take(until);
         } catch (LicenseException e) {
             boolean isRefusedRun = agent.settings().role().kind() == Role.Kind.RUN && e.isRefusal() && !isRegistered();
@@ -339,6 +415,14 @@ public final class Checkout implements AutoCloseable {
         }
         placement.moveToRun(agent);
         return true;
+    }
+
+    private void register() throws LicenseException, InterruptedException {
+        if (!agent.settings().canRegister()) {
+            Optional<LicenseException> skipped = Optional.ofNullable(agent.settings().allSkipped());
+            throw files.denialOfRest().or(() -> skipped.map(LicenseException::again)).orElseGet(files::noConnection);
+        }
+        agent.registerForCheckout();
     }
 
     /**
@@ -416,12 +500,6 @@ public final class Checkout implements AutoCloseable {
         return store().get().verdicts(agent.settings(), store().now(), store().wall());
     }
 
-    private void tellGrace() {
-        for (Verdict verdict : verdicts()) {
-            if (licenses.has(verdict.license.text("tag"))) verdict.graceNotice().filter(told::add).ifPresent(Agent::warn);
-        }
-    }
-
     private void renew() {
         long rejoinAt = SystemClocks.awake();
         try {
@@ -450,7 +528,7 @@ public final class Checkout implements AutoCloseable {
                 if (!store().get().reclaims.isEmpty()) {
                     store().changeLocally(s -> Idleness.obeyReclaims(s, store().boot()));
                 }
-                tellGrace();
+                notices.tellNews();
             }
         } catch (InterruptedException e) {
             if (!isReleased) Agent.warn("The thread of a checkout was interrupted. It no longer renews the licenses.");

@@ -42,7 +42,11 @@ record CompanyProxy(URI address, String obstacle) {
         if (ProxyChoice.isExempt(server.getHost(), exceptions)) return NONE;
         String text = eitherCase("https_proxy");
         if (!isPublic(server.getHost(), addresses)) return text.isEmpty() ? NONE : PRIVATE;
-        return text.isEmpty() ? ofPlatform(server) : parse(text.contains("://") ? text : "http://" + text);
+        return text.isEmpty() ? ofPlatform(server) : parse(withScheme(text));
+    }
+
+    static String withScheme(String text) {
+        return text.contains("://") ? text : "http://" + text;
     }
 
     static boolean isPublic(String host, List<InetAddress> addresses) {

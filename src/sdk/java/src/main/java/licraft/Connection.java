@@ -190,10 +190,10 @@ final class Connection {
 
     private void tunnel() throws IOException, Failure {
         String host = hostAndPort();
-        String login = proxy.getUserInfo() == null ? ""
-                : "Proxy-Authorization: Basic " + Crypto.base64(proxy.getUserInfo().getBytes(UTF_8)) + "\r\n";
+        byte[] login = ProxyChoice.login(proxy);
+        String header = login == null ? "" : "Proxy-Authorization: Basic " + Crypto.base64(login) + "\r\n";
         plain.getOutputStream().write(
-                ("CONNECT " + host + " HTTP/1.1\r\nHost: " + host + "\r\n" + login + "\r\n").getBytes(UTF_8));
+                ("CONNECT " + host + " HTTP/1.1\r\nHost: " + host + "\r\n" + header + "\r\n").getBytes(UTF_8));
         plain.setSoTimeout(TUNNEL_WAIT);
         Response head = Http.head(plain.getInputStream());
         plain.setSoTimeout(WAIT);
@@ -209,7 +209,9 @@ final class Connection {
             return "it needs a login by NTLM or Kerberos, which licraft does not support; ask the network team to"
                     + " allow " + hostAndPort() + " without a login";
         }
-        if (proxy.getUserInfo() != null) return "it rejects the name or the password";
+        if (proxy.getRawUserInfo() != null) {
+            return "the name or the password for the proxy is wrong; correct it in the proxy's URL";
+        }
         return "it needs a name and a password: set " + ProxyChoice.VARIABLE + "=http://NAME:PASSWORD@HOST:PORT";
     }
 

@@ -2,10 +2,8 @@ package licraft;
 
 import static licraft.ConnectionString.VARIABLE;
 
-import java.io.File;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Locale;
 import java.util.SortedMap;
 import java.util.TreeMap;
 
@@ -20,11 +18,14 @@ final class Connections {
     /** The root is a fingerprint, or null. */
     Connections(String root) {
         vendor = root == null ? null : ConnectionString.markOf(root);
-        boolean ignoresCase = File.separatorChar == '\\';
         new TreeMap<>(System.getenv()).forEach((given, text) -> {
-            String name = ignoresCase ? given.toUpperCase(Locale.ROOT) : given;
-            if ((name + "_").startsWith(VARIABLE + "_") && !text.isEmpty()) add(name, text);
+            String name = Host.variableName(given);
+            if (isVariable(name) && !text.isEmpty()) add(name, text);
         });
+    }
+
+    static boolean isVariable(String name) {
+        return (name + "_").startsWith(VARIABLE + "_");
     }
 
     private void add(String name, String text) {

@@ -1,5 +1,7 @@
 package licraft;
 
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Optional;
 import java.util.Set;
 import java.util.stream.Stream;
@@ -15,7 +17,9 @@ record Core(Settings settings, Store store, Http http, Rules rules, Exchange exc
         var schedule = new Schedule(store, settings);
         var engine = new Engine(store, rules, exchange, schedule);
         var requests = new Requests(store, rules, engine, inheritance);
-        return new Core(settings, store, http, rules, exchange, schedule, engine, inheritance, requests);
+        var core = new Core(settings, store, http, rules, exchange, schedule, engine, inheritance, requests);
+        store.silence.explainWith(core::endOfBorrowing);
+        return core;
     }
 
     long count(String tag) {
@@ -44,6 +48,33 @@ record Core(Settings settings, Store store, Http http, Rules rules, Exchange exc
         Set<String> missing = status.missing(s.requested());
         return store.silence.outage(!missing.isEmpty() || s.instance() == null)
                 .map(outage -> status.withOutage(outage.describe(s, missing, now, store.boot()))).orElse(status);
+    }
+
+    /** What to tell the user about those of these licenses that the product holds. */
+    List<String> notices(Counts licenses) {
+        State s = store.get();
+        long now = store.now();
+        var notices = new ArrayList<String>();
+        for (Verdict verdict : s.verdicts(settings, now, store.wall())) {
+            String tag = verdict.license.text("tag");
+            if (!licenses.has(tag) || ownCount(s, tag) == 0) continue;
+            verdict.graceNotice().ifPresent(notices::add);
+            Proof proof = s.proofs.get(tag);
+            if (proof != null) Wording.trial(tag, proof.trialEnd(now), now).ifPresent(notices::add);
+            long borrowedUntil = verdict.license.number("borrowed_until", 0);
+            if (borrowedUntil > now) notices.add(Wording.borrowed(tag, borrowedUntil));
+        }
+        return notices;
+    }
+
+    private Optional<String> endOfBorrowing() {
+        long now = store.now();
+        return store.get().licenses().stream().filter(license -> license.number("borrowed_until", State.NEVER) <= now)
+                .findFirst().map(ended -> Wording.endOfBorrowing(ended.text("tag"), ended.number("borrowed_until")));
+    }
+
+    PoolQuery poolQuery() {
+        return new PoolQuery(settings, store.current(), store::time, http.routes());
     }
 
     /** Why this process may not use a license that the product holds, if the end of the maintenance is the cause. */

@@ -52,7 +52,11 @@ final class Crypto {
 
     /** SHA-256 in base64url. Fingerprints have this form inside the agent, too. */
     static String hash(byte[] bytes) {
-        return encode(use("SHA-256", () -> MessageDigest.getInstance("SHA-256").digest(bytes)));
+        return encode(sha256(bytes));
+    }
+
+    static byte[] sha256(byte[] bytes) {
+        return use("SHA-256", () -> MessageDigest.getInstance("SHA-256").digest(bytes));
     }
 
     static String fingerprint(X509Certificate certificate) {
@@ -131,6 +135,12 @@ final class Crypto {
         static Jws sign(Json header, Json payload, UnaryOperator<byte[]> signer) {
             var open = new Jws(Json.of("protected", encode(header.bytes()), "payload", encode(payload.bytes())));
             return new Jws(open.json.with("signature", encode(signer.apply(open.signedBytes()))));
+        }
+
+        static Jws ofCompact(String compact) {
+            String[] parts = compact.split("\\.", 3);
+            if (parts.length != 3) throw new IllegalArgumentException("it is no compact JWS");
+            return new Jws(Json.of("protected", parts[0], "payload", parts[1], "signature", parts[2]));
         }
 
         byte[] signedBytes() {

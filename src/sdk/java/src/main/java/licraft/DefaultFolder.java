@@ -22,18 +22,28 @@ final class DefaultFolder {
      * @return null if the user has no home directory
      */
     static Path find(String pid, String root) throws LicenseException {
-        Path parent = stateHome().map(home -> home.resolve("licraft")).orElse(null);
+        Path parent = parent().orElse(null);
         if (parent == null) return null;
-        // A Mac changes its name with the network, and would lose its borrowed seats on the way.
-        String hostName = Host.IS_MAC ? null : Machine.hostName();
-        String host = hostName == null ? "" : "@" + fileName(Names.asciiLowerCase(hostName));
-        Path plain = parent.resolve(fileName(pid) + host);
-        if (root == null) return plain;
+        if (root == null) return forThisHost(parent, fileName(pid));
         // Another vendor may have chosen the same product ID.
-        Path marked = parent.resolve(fileName(pid) + "-" + ConnectionString.markOf(root) + host);
+        Path marked = forThisHost(parent, fileName(pid) + "-" + ConnectionString.markOf(root));
         if (StateFile.exists(marked)) return marked;
+        Path plain = forThisHost(parent, fileName(pid));
         String pinned = StateFile.peek(plain).root;
         return pinned == null || pinned.equals(root) ? plain : marked;
+    }
+
+    /** The parent of this user's state directories. Empty if the user has no home directory. */
+    static Optional<Path> parent() {
+        return stateHome().map(home -> home.resolve("licraft"));
+    }
+
+    private static Path forThisHost(Path parent, String product) {
+        // A Mac changes its name with the network, and would lose its borrowed seats on the way.
+        String hostName = Host.IS_MAC ? null : Machine.hostName();
+        Path named = parent.resolve(product + (hostName == null ? "" : "@" + fileName(Names.asciiLowerCase(hostName))));
+        return AssignedName.substitute()
+                .map(machine -> AssignedName.takeOver(parent.resolve(product + "@" + machine), named)).orElse(named);
     }
 
     static LicenseException missing() {
@@ -50,11 +60,11 @@ final class DefaultFolder {
     }
 
     /** A relative directory would depend on where the product is started. */
-    private static Optional<Path> absolute(String directory) {
+    static Optional<Path> absolute(String directory) {
         try {
             return Optional.ofNullable(directory).map(Path::of).filter(Path::isAbsolute);
         } catch (InvalidPathException e) {
-            Agent.warn("Cannot use " + directory + " for the state directory: " + e.getReason() + ".");
+            Agent.warn("Cannot use " + directory + " as a directory: " + e.getReason() + ".");
             return Optional.empty();
         }
     }
@@ -64,6 +74,6 @@ final class DefaultFolder {
         String replaced = name.replaceAll("[^-.\\w]", "_");
         String safe = replaced.substring(0, Math.min(MAX_NAME, replaced.length()));
         if (safe.equals(name) && !name.startsWith(".")) return safe;
-        return safe + "-" + HexFormat.of().formatHex(Crypto.decode(Crypto.hash(name.getBytes(UTF_8))), 0, HASH_BYTES);
+        return safe + "-" + HexFormat.of().formatHex(Crypto.sha256(name.getBytes(UTF_8)), 0, HASH_BYTES);
     }
 }

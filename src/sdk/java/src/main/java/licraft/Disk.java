@@ -5,7 +5,10 @@ import java.io.IOException;
 import java.io.RandomAccessFile;
 import java.io.UncheckedIOException;
 import java.nio.channels.AsynchronousFileChannel;
+import java.nio.file.AccessDeniedException;
+import java.nio.file.FileSystemException;
 import java.nio.file.Files;
+import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
 import java.nio.file.StandardOpenOption;
@@ -86,6 +89,14 @@ final class Disk {
         try (var in = whenFree(file, () -> new FileInputStream(file.toFile()))) {
             return in.readAllBytes();
         }
+    }
+
+    /** An error in words for a user, without the path. */
+    static String reason(IOException error) {
+        if (error instanceof NoSuchFileException) return "No such file or directory";
+        if (error instanceof AccessDeniedException) return "Permission denied";
+        if (error instanceof FileSystemException named && named.getReason() != null) return named.getReason();
+        return error.getMessage();
     }
 
     static RandomAccessFile openToWrite(Path file) throws IOException {

@@ -149,15 +149,10 @@ final class Exchange {
 
     private Json withHostAndWait(Json authorize, State s) {
         boolean waits = s.queue != null || s.open.has("waits") && !authorize.has("borrow_days");
-        return authorize.with("host", settings.names().currentHost(s), "machine", machineHash(s),
-                "wait", waits ? true : null, "separately", Waits.areSeparate(s, store.boot()) ? true : null);
-    }
-
-    /** Null if the serial number is the device. */
-    private String machineHash(State s) {
-        Machine machine = settings.names().machine();
-        if (machine == null || root() == null) return null;
-        return settings.ephemeral() || SerialNumber.isRandom(s) ? machine.hash(root()) : null;
+        List<String> formerMachines = settings.formerMachineHashes(s);
+        return authorize.with("host", settings.names().currentHost(s), "machine", settings.machineHash(s),
+                "former_machines", formerMachines.isEmpty() ? null : formerMachines, "wait", waits ? true : null,
+                "separately", Waits.areSeparate(s, store.boot()) ? true : null);
     }
 
     /** Adds the open request for licenses to an attempt of a job's registration. */
@@ -206,7 +201,7 @@ final class Exchange {
     }
 
     private String root() {
-        return settings.root() == null ? store.get().root : settings.root();
+        return settings.root(store.get());
     }
 
     /** Verifies an answer, and stores its time, its chain, its TLS CA and its addresses. A file has no URL. */
@@ -252,8 +247,8 @@ final class Exchange {
     private static void warnOfIgnored(Answer answer) {
         List<String> ignored = answer.body().list("ignored", String.class);
         // An older server ignores these. It has no rule that needs them, or gets them in a request of their own.
-        ignored.removeAll(List.of("software_version", "release_date", "host", "machine", "authorize",
-                "known_addresses", "run_licenses", "run_of", "alone", "releases"));
+        ignored.removeAll(List.of("software_version", "release_date", "host", "machine", "former_machines",
+                "authorize", "known_addresses", "run_licenses", "run_of", "alone", "releases"));
         // No server reads all fields of a request from an instance that it has removed.
         if (answer.refused("instance-unknown")) return;
         if (!ignored.isEmpty()) Agent.warn("The server has ignored " + ignored + ". It may need an update.");
@@ -431,7 +426,7 @@ final class Exchange {
             if (untrusted.containsAll(urls)) {
                 String why = silence.failures();
                 silence.end();
-                throw new LicenseException("untrusted", "The settings do not fit the server: " + why + ".", failure);
+                throw LicenseException.mismatch(why, failure);
             }
             quietUntil = Math.max(quietUntil, SystemClocks.awake() + retryAfter);
             long patience = silence.patienceLeft();

@@ -6,6 +6,7 @@ import java.io.File;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.Locale;
 
 /** The identity of this machine. A value is empty where the system has none. */
 final class Host {
@@ -13,11 +14,17 @@ final class Host {
     static final String BOOT_UUID = kernelValue("random/boot_id", "");
     static final boolean IS_WINDOWS = File.separatorChar == '\\';
     static final boolean IS_MAC = System.getProperty("os.name", "").startsWith("Mac");
+    static final boolean IS_LINUX = System.getProperty("os.name", "").equals("Linux");
     /** It tells hosts apart. InetAddress would wait for DNS. */
     static final String NAME = kernelValue("hostname", System.getenv().getOrDefault("COMPUTERNAME", ""));
     static final long BOOT_ID = bootId();
 
     private Host() {}
+
+    /** Windows ignores the case in the name of a variable. */
+    static String variableName(String given) {
+        return IS_WINDOWS ? given.toUpperCase(Locale.ROOT) : given;
+    }
 
     private static long bootId() {
         String digits = BOOT_UUID.replace("-", "");

@@ -48,9 +48,13 @@ final class Http {
         }
     }
 
-    Http(ProxyChoice proxies, Silence silence) {
-        routes = new Routes(proxies);
+    Http(Routes routes, Silence silence) {
+        this.routes = routes;
         this.silence = silence;
+    }
+
+    Routes routes() {
+        return routes;
     }
 
     /** One attempt. It keeps the connection of a node that serves. */
@@ -61,6 +65,7 @@ final class Http {
         if (closed) race.cancel();
         Race.Finish finish = race.run();
         running = null;
+        Support.noteAttempt(finish);
         Response response = finish.best().response();
         // After an error, a new connection can lead to another node.
         boolean keeps = response != null && response.status < 500 && !response.header("connection").contains("close");

@@ -19,12 +19,16 @@ final class Input {
         return pasted(text).replaceAll("(?i)^sha-?256(fingerprint=)?|[:-]", "");
     }
 
+    /** UTF-8, or UTF-16 with a byte order mark. What is not valid is replaced. */
+    static String text(byte[] file) {
+        boolean little = file.length >= 2 && file[0] == (byte) 0xff && file[1] == (byte) 0xfe;
+        boolean big = file.length >= 2 && file[0] == (byte) 0xfe && file[1] == (byte) 0xff;
+        return new String(file, little ? UTF_16LE : big ? UTF_16BE : UTF_8);
+    }
+
     /** A signed file as one line of UTF-8. */
     static byte[] mailed(byte[] file) {
-        if (file.length < 2) return file;
-        boolean little = file[0] == (byte) 0xff;
-        boolean big = file[0] == (byte) 0xfe;
-        return new String(file, little ? UTF_16LE : big ? UTF_16BE : UTF_8).lines()
+        return text(file).lines()
                 .map(line -> line.replaceFirst("^[\\s>\\ufeff]+", "").stripTrailing())
                 .collect(Collectors.joining()).getBytes(UTF_8);
     }

@@ -4,6 +4,8 @@ import java.util.Optional;
 
 /** A call has failed. The message is for the operator, and {@link #code()} is for the program. */
 public final class LicenseException extends Exception {
+    static final String ASK_FOR_CONNECTION = "Ask your license administrator for one, and enter it in the product or"
+            + " set " + ConnectionString.VARIABLE + ".";
     private static final long serialVersionUID = 1;
 
     private final String code;
@@ -48,6 +50,11 @@ public final class LicenseException extends Exception {
 
     static LicenseException noConnection(String message) {
         return new LicenseException("invalid", message, null, null, true, false);
+    }
+
+    /** Waiting does not help with these failures of the server's addresses. */
+    static LicenseException mismatch(String failures, Failure last) {
+        return new LicenseException("untrusted", "The settings do not fit the server: " + failures + ".", last);
     }
 
     static LicenseException closed() {

@@ -26,8 +26,9 @@ record Names(String configuredUser, String login, boolean choosesUser, String ho
     /** What the vendor has chosen for one name. */
     record Choice(String configured, boolean sendsDefault) {}
 
-    static Names find(Choice user, Choice host, boolean isCheckout, boolean isJob, boolean hasOwnSerial)
-            throws LicenseException {
+    /** The former host is as in {@link Machine#find}. */
+    static Names find(Choice user, Choice host, String formerHost, boolean isCheckout, boolean isJob,
+            boolean hasOwnSerial) throws LicenseException {
         boolean mayUseLogin = user.sendsDefault && user.configured == null;
         boolean mayShowMachine = host.sendsDefault;
         for (String word : System.getenv().getOrDefault(VARIABLE, "").split(",")) {
@@ -43,7 +44,7 @@ record Names(String configuredUser, String login, boolean choosesUser, String ho
         boolean usesMachineName = mayShowMachine && host.configured == null && isCheckout;
         String hostName = usesMachineName ? Machine.hostName() : host.configured;
         boolean hidesHost = !mayShowMachine && host.configured == null;
-        Machine machine = hasOwnSerial ? null : Machine.find(!mayShowMachine);
+        Machine machine = hasOwnSerial ? null : Machine.find(!mayShowMachine, formerHost);
         return new Names(user.configured, login, login != null || !mayUseLogin, hostName, isCheckout && !isJob,
                 hidesHost, machine);
     }

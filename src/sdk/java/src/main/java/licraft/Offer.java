@@ -11,22 +11,24 @@ final class Offer {
 
     private final Thread thread = Thread.currentThread();
     private final Agent agent;
+    private boolean isWithdrawn;
 
-    private Offer(Agent agent) {
+    /** For the current thread. */
+    Offer(Agent agent) {
         this.agent = agent;
     }
 
-    static Offer publish(Agent agent) {
-        var offer = new Offer(agent);
-        OPEN.add(offer);
-        return offer;
+    /** A checkout that starts in the background can be closed before it has its seats. */
+    synchronized void publish() {
+        if (!isWithdrawn) OPEN.add(this);
     }
 
     static List<Offer> ofThisThread() {
         return OPEN.stream().filter(offer -> offer.thread == Thread.currentThread()).toList();
     }
 
-    void withdraw() {
+    synchronized void withdraw() {
+        isWithdrawn = true;
         OPEN.remove(this);
     }
 

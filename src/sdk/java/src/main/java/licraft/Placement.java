@@ -191,7 +191,7 @@ final class Placement {
         if (directory == null) return null;
         var leftOver = new ArrayList<Path>();
         boolean isInUse = false;
-        for (Path path : directories()) {
+        for (Path path : directories(directory)) {
             Peek peek = peek(path);
             if (!isUsable(path, peek)) continue;
             if (!peek.hasBorrowedAll()) leftOver.add(path);
@@ -205,7 +205,8 @@ final class Placement {
         return null;
     }
 
-    private List<Path> directories() {
+    /** The directories of the runs that have borrowed, and then that of the product. */
+    static List<Path> directories(Path directory) {
         var paths = new ArrayList<Path>();
         for (int number = 1; Files.exists(borrower(directory, number)); number++) {
             paths.add(borrower(directory, number));

@@ -37,7 +37,7 @@ final class Proof {
     private final List<Term> terms;
 
     /** The end is exclusive. The stop is the end of the grace period, and equals a final end. */
-    private record Term(long quantity, long start, long end, long stop) {}
+    private record Term(long quantity, long start, long end, long stop, boolean isTrial) {}
 
     private record Range(long[] from, long[] below) {}
 
@@ -61,7 +61,13 @@ final class Proof {
     private Term term(Json term) {
         long end = bounded(term, "end", NEVER);
         long stop = Math.min(end + grace, Math.max(end, bounded(term, "grace_until", NEVER)));
-        return new Term(bounded(term, "quantity", 0), term.number("start"), end, stop);
+        return new Term(bounded(term, "quantity", 0), term.number("start"), end, stop, term.is("trial", true));
+    }
+
+    /** What an entry of a license file proves. Nobody could count overage there, and no synchronization renews it. */
+    static Proof ofFile(Json license, long issued) {
+        Json policy = license.object("policy").with("over_use", "refuse");
+        return new Proof(license.with("issued", issued, "expires", NEVER, "policy", policy));
     }
 
     /** The proofs of these licenses by tag, if all are from the vendor with this root and for this account. */
@@ -83,9 +89,8 @@ final class Proof {
     private static Proof verify(Json signed, String tag, X509Certificate root, String account)
             throws Failure, GeneralSecurityException {
         String compact = signed.object("licenses").text(tag);
-        String[] parts = compact.split("\\.", 3);
-        require(parts.length == 3 && compact.length() <= MAX_LENGTH, "it is no compact JWS, or too long");
-        var jws = new Jws(Json.of("protected", parts[0], "payload", parts[1], "signature", parts[2]));
+        require(compact.length() <= MAX_LENGTH, "it is too long");
+        var jws = Jws.ofCompact(compact);
         require(jws.header().is("typ", "licraft-proof+jws"), "it has a wrong typ");
         Json payload = jws.payload();
         var chain = signed.list("chain", String.class).stream().map(Crypto::certificate).toList();
@@ -137,6 +142,27 @@ final class Proof {
         LongStream gaps = terms.stream().mapToLong(Term::end).filter(end -> quantity(end) == 0);
         if (quantity(now) > 0) return gaps.filter(end -> end > now).min().orElse(NEVER);
         return gaps.filter(end -> end <= now).max().orElse(NEVER);
+    }
+
+    boolean hasEnd() {
+        return terms.stream().anyMatch(term -> term.end != NEVER);
+    }
+
+    /** The ends of grace periods after which nothing is left. */
+    LongStream lastStops() {
+        return terms.stream().filter(term -> term.end != NEVER).mapToLong(Term::stop).filter(stop -> peak(stop) == 0);
+    }
+
+    /** The start of the next term, or NEVER. */
+    long nextStart(long now) {
+        return terms.stream().mapToLong(Term::start).filter(start -> start > now).min().orElse(NEVER);
+    }
+
+    /** The same as {@link #paidUntil} if only trials give that time, and otherwise NEVER. */
+    long trialEnd(long now) {
+        long end = paidUntil(now);
+        long from = Math.min(now, end - 1);
+        return terms.stream().filter(term -> term.start < end && from < term.end).allMatch(Term::isTrial) ? end : NEVER;
     }
 
     /** The release date can be null. The numbers of "v4.2.1-rc1" are 4, 2 and 1. */

@@ -7,10 +7,10 @@ import java.util.List;
 import licraft.Builder.Settings;
 
 /** A copy of a builder's values, with which a checkout can open further states later. Optional values are null. */
-record Setup(String pid, String serial, Names.Choice user, Names.Choice host, ConnectionString connection,
-        String productType, String version, String releaseDate, boolean requireProof, boolean enforce, List<URI> urls,
-        List<String> caFingerprints, List<X509Certificate> caCertificates, String root, URI proxy, String label,
-        List<Device> devices, Device sender, long timeout, Clocks clocks) {
+record Setup(String pid, String serial, Names.Choice user, Names.Choice host, String formerHost,
+        ConnectionString connection, String productType, String version, String releaseDate, boolean requireProof,
+        boolean enforce, List<URI> urls, List<String> caFingerprints, List<X509Certificate> caCertificates, String root,
+        URI proxy, String label, List<Device> devices, Device sender, long timeout, Clocks clocks) {
 
     /** The server to use, and why the environment has no connection string for this product. Both can be null. */
     record Lookup(ConnectionString server, LicenseException allSkipped) {
@@ -41,15 +41,20 @@ record Setup(String pid, String serial, Names.Choice user, Names.Choice host, Co
      * @param former null, or the core whose connection, outage and time limits go on
      */
     Core open(Path directory, Lookup found, Role role, State first, Core former) throws LicenseException {
+        Support.note("directory", () -> directory == null ? "none" : directory.toString());
         Settings settings = settings(directory, found, role, first);
         Silence silence = former == null ? new Silence(settings.urls()) : former.store().silence;
-        Http http = former == null ? new Http(ProxyChoice.of(proxy), silence) : former.http();
+        Http http = former == null ? new Http(routes(), silence) : former.http();
         var clock = new Timekeeper(clocks);
         var store = new Store(directory, clock, settings, silence, first);
         return Core.of(settings, store, http, new Inheritance(settings, clock));
     }
 
-    private Settings settings(Path directory, Lookup found, Role role, State first) throws LicenseException {
+    Routes routes() {
+        return new Routes(ProxyChoice.of(proxy));
+    }
+
+    Settings settings(Path directory, Lookup found, Role role, State first) throws LicenseException {
         ConnectionString server = found.server;
         boolean hasCa = !caFingerprints.isEmpty() || !caCertificates.isEmpty();
         if (!urls.isEmpty() && !hasCa && server == null) {
@@ -63,7 +68,7 @@ record Setup(String pid, String serial, Names.Choice user, Names.Choice host, Co
         List<String> fingerprints = server == null || hasCa ? caFingerprints : server.caFingerprints;
         List<X509Certificate> certificates = server == null || hasCa ? caCertificates : server.caCertificates;
         String ownSerial = isJob || role.isRun() ? null : serial;
-        Names names = Names.find(user, host, isCheckout, isJob, ownSerial != null);
+        Names names = Names.find(user, host, formerHost, isCheckout, isJob, ownSerial != null);
         String sentLabel = label == null ? Names.defaultLabel(directory) : label;
         return new Settings(pid, isJob ? "job" : ownSerial, names, productType, version, addresses, found.token(), root,
                 sentLabel, label != null, role.isRun() ? List.of() : devices, role.isRun() ? null : sender, timeout,

@@ -7,6 +7,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.function.Supplier;
 import java.util.stream.Collectors;
 
 /**
@@ -19,7 +20,7 @@ final class Silence {
     /** A silence is reported after this time. A standby holds a request for less. */
     private static final long REPORT_AFTER = 1_500;
     /** Even the shortest time limit leaves a server this long to respond. */
-    private static final long SHORTEST = 2_000;
+    static final long SHORTEST = 2_000;
 
     /** Only the calls of the thread that has set a limit give up. The thread that renews goes on. */
     private final ThreadLocal<Limit> limit = new ThreadLocal<>();
@@ -30,6 +31,8 @@ final class Silence {
     private long shortest = SHORTEST;
     private long heldAt = NEVER;
     private boolean hasFailedRound;
+    /** Why a product that has worked offline needs the server again. */
+    private volatile Supplier<Optional<String>> need = Optional::empty;
 
     /**
      * When calls give up on a silent server.
@@ -51,6 +54,10 @@ final class Silence {
 
     Silence(List<URI> urls) {
         current = urls.isEmpty() ? null : urls.get(0);
+    }
+
+    void explainWith(Supplier<Optional<String>> whyNeeded) {
+        need = whyNeeded;
     }
 
     void within(Limit given, Calls.Work calls) throws LicenseException, InterruptedException {
@@ -131,7 +138,8 @@ final class Silence {
     /** What to tell a user who waits for a silent server. */
     synchronized Optional<String> notice() {
         if (reportedLength() == 0) return Optional.empty();
-        return Optional.of("No license server can be reached (" + failures() + "). Check the network or VPN.");
+        String cause = need.get().map(text -> text + ". ").orElse("");
+        return Optional.of(cause + "No license server can be reached (" + failures() + "). Check the network or VPN.");
     }
 
     /** A product that has its licenses hears of an outage when a round has failed, and one that waits at once. */
@@ -168,8 +176,9 @@ final class Silence {
 
     /** The error for a silence of this length. The cause can be null. */
     LicenseException unreachable(long length, Failure cause) {
+        String details = need.get().map(text -> text + "; ").orElse("") + failures();
         return new LicenseException("unreachable", "No license server answered within " + Math.round(length / 1000.0)
-                + " s. Check the network or VPN, or ask your license administrator (" + failures() + ").", cause);
+                + " s. Check the network or VPN, or ask your license administrator (" + details + ").", cause);
     }
 
     private long countedLength() {

@@ -18,6 +18,11 @@ final class SystemClocks implements Clocks {
     private long lead = System.currentTimeMillis() - awake();
     private long slept;
 
+    /** Whether the system has an uptime that all of its processes share. */
+    static boolean hasSharedUptime() {
+        return Host.IS_LINUX && UPTIME.canRead();
+    }
+
     static long awake() {
         return System.nanoTime() / 1_000_000;
     }

@@ -3,8 +3,6 @@ package licraft;
 import static licraft.State.NEVER;
 
 import java.time.Instant;
-import java.time.LocalDate;
-import java.time.ZoneOffset;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -71,9 +69,8 @@ final class Verdict {
 
     /** What to tell the user while the license is in its grace period. */
     Optional<String> graceNotice() {
-        return date(graceEnds).filter(end -> stopped == null).map(end -> "The term of " + license.text("tag")
-                + " has ended. It works until " + LocalDate.ofInstant(end.minusMillis(1), ZoneOffset.UTC)
-                + " (UTC). Ask your license administrator to renew it.");
+        if (graceEnds >= NEVER || stopped != null) return Optional.empty();
+        return Optional.of(Wording.grace(license.text("tag"), graceEnds, "your license administrator"));
     }
 
     /** For a product whose lease or borrowed time leaves it this count. */
