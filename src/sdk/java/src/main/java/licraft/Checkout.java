@@ -474,12 +474,7 @@ public final class Checkout implements AutoCloseable {
     private static String describe(Status status, String tag) {
         Status.License license = status.licenses().getOrDefault(tag, status.stopped().get(tag));
         if (license == null) return "not held";
-        return "count " + license.count() + license.reason().map(reason -> switch (reason) {
-            case EXPIRED -> ": Expired";
-            case LEASE_ENDED -> ": Lease Ended";
-            case NOT_PROVEN -> ": Not Proven";
-            case VERSION_NOT_ALLOWED -> ": Version Not Allowed";
-        }).orElse("");
+        return "count " + license.count() + (license.reason().isPresent() ? ": " + license.describe() : "");
     }
 
     private LicenseException denied(Refusal denial) {

@@ -49,6 +49,10 @@ final class Json {
         return members.size();
     }
 
+    List<String> names() {
+        return List.copyOf(members.keySet());
+    }
+
     boolean isEmpty() {
         return members.isEmpty();
     }

@@ -20,7 +20,7 @@ final class LicenseFiles {
     private static final long READ_AGAIN = 10 * State.MINUTE;
     private static final int MAX_FILE = 1 << 20;
 
-    private final Setup setup;
+    private final Product product;
     private final List<String> named;
     private final Path standardDirectory; // null if the product does not use one
     private final Supplier<String> findMachineCode;
@@ -32,11 +32,14 @@ final class LicenseFiles {
     private String machineCode; // null until a block needs it, because Windows and macOS start a program for it
     private long readAt;
 
+    /** The root is null for any vendor, and the release date can be null. */
+    record Product(String root, String version, String releaseDate) {}
+
     private record Source(String path, LicenseBlock block, ClockRecord clock) {}
 
-    LicenseFiles(Setup setup, List<String> named, Path standardDirectory, Supplier<String> findMachineCode,
+    LicenseFiles(Product product, List<String> named, Path standardDirectory, Supplier<String> findMachineCode,
             FileClocks clocks) {
-        this.setup = setup;
+        this.product = product;
         this.named = named;
         this.standardDirectory = standardDirectory;
         this.findMachineCode = findMachineCode;
@@ -51,7 +54,8 @@ final class LicenseFiles {
         String[] entries = (Host.IS_WINDOWS ? value.replace("\"", "") : value).split(File.pathSeparator);
         // Vendors can use the same tags.
         Path standard = setup.root() == null ? null : standardDirectory();
-        return new LicenseFiles(setup, List.of(entries), standard, Machine::code, FileClocks.of(setup.clocks()));
+        var product = new Product(setup.root(), setup.version(), setup.releaseDate());
+        return new LicenseFiles(product, List.of(entries), standard, Machine::code, FileClocks.of(setup.clocks()));
     }
 
     private static Path standardDirectory() {
@@ -71,10 +75,10 @@ final class LicenseFiles {
         for (Source source : sources) {
             for (LicenseBlock.License sold : source.block.licenses()) {
                 licenses.add(new FileLicense(source.path, source.block, sold, source.clock.time(now),
-                        source.block.isFor(machineCode), sold.proof().allows(setup.version(), setup.releaseDate())));
+                        source.block.isFor(machineCode), sold.proof().allows(product.version, product.releaseDate)));
             }
         }
-        return new Coverage(licenses, List.copyOf(unusable), machineCode, setup.version(), setup.releaseDate(),
+        return new Coverage(licenses, List.copyOf(unusable), machineCode, product.version, product.releaseDate,
                 now.wall());
     }
 
@@ -156,7 +160,7 @@ final class LicenseFiles {
             return;
         }
         Support.note("license file " + path, block::describe);
-        if (setup.root() != null && !setup.root().equals(block.root())) {
+        if (product.root != null && !product.root.equals(block.root())) {
             foreignPath = path;
         } else if (sources.stream().noneMatch(known -> known.block.id().equals(block.id()))) {
             if (machineCode == null) machineCode = findMachineCode.get();

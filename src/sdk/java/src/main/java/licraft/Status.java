@@ -75,6 +75,16 @@ public record Status(State state, Instant time, Optional<Registration> registrat
                     Optional.empty());
         }
 
+        /** Its status in the words of the other SDKs. */
+        String describe() {
+            return reason.map(why -> switch (why) {
+                case EXPIRED -> "Expired";
+                case LEASE_ENDED -> "Lease Ended";
+                case NOT_PROVEN -> "Not Proven";
+                case VERSION_NOT_ALLOWED -> "Version Not Allowed";
+            }).orElse(inCompliance ? "In Compliance" : "Out of Compliance");
+        }
+
         License withCount(long total) {
             return new License(tag, name, total, inCompliance, seat, borrowedUntil, attributes, paidUntil, validUntil,
                     reason);

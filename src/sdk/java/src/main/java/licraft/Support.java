@@ -8,6 +8,8 @@ import java.net.URI;
 import java.nio.file.Files;
 import java.nio.file.InvalidPathException;
 import java.nio.file.Path;
+import java.time.Instant;
+import java.util.Comparator;
 import java.util.HashMap;
 import java.util.HexFormat;
 import java.util.List;
@@ -77,12 +79,19 @@ final class Support {
     static void noteState(Supplier<Status> status) {
         if (FILE.isEmpty()) return;
         Status now = status.get();
-        List<String> licenses = Stream.concat(now.licenses().values().stream(), now.stopped().values().stream())
-                .map(Status.License::toString).sorted().toList();
+        List<Json> licenses = Stream.concat(now.licenses().values().stream(), now.stopped().values().stream())
+                .sorted(Comparator.comparing(Status.License::tag)).map(Support::line).toList();
         write("state", Json.of("state", now.state().name(),
                 "registration", now.registration().map(Status.Registration::toString).orElse(null),
                 "licenses", licenses, "refused", now.refused().stream().map(Status.Refusal::toString).toList(),
                 "pending", now.pending()).toString());
+    }
+
+    private static Json line(Status.License license) {
+        return Json.of("tag", license.tag(), "count", license.count(), "status", license.describe(),
+                "borrowedUntil", license.borrowedUntil().map(Instant::toString).orElse(null),
+                "paidUntil", license.paidUntil().map(Instant::toString).orElse(null),
+                "validUntil", license.validUntil().map(Instant::toString).orElse(null));
     }
 
     private static synchronized void write(String topic, String text) {

@@ -20,6 +20,16 @@ final class InputTest {
         same(Input.pem("\ufeff-----BEGIN X-----AA\\nAA-----END X-----"), "\n-----BEGIN X-----\nAAAA\n-----END X-----\n");
         connectionStrings();
         subnets();
+        proxyLogins();
+    }
+
+    private static void proxyLogins() {
+        for (String login : List.of("CORP\\ann:pw", "ann@corp.example:a b+c", "j\u00fcrgen:100%^[$1]|\"", "ann:")) {
+            URI proxy = ProxyChoice.parse("http://" + login + "@proxy.example:3128");
+            same(new String(ProxyChoice.login(proxy), UTF_8), login);
+            same(proxy.getHost() + ":" + proxy.getPort(), "proxy.example:3128");
+        }
+        same(new String(ProxyChoice.login(ProxyChoice.url("http://CORP%5Cann:p%2Fw@proxy/")), UTF_8), "CORP\\ann:p/w");
     }
 
     private static void subnets() {

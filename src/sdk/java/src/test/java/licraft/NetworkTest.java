@@ -42,6 +42,7 @@ final class NetworkTest {
         }
         onlyAddressesOfTheInternetArePublic();
         aRaceLeavesNothingBehind(work);
+        aStartedCheckoutTellsTheEndOfBorrowingAndCanBeClosed(work);
         if (!Host.IS_WINDOWS) aLimitHoldsAcrossABlockedLookup(work, hosts);
     }
 
@@ -107,6 +108,21 @@ final class NetworkTest {
                     thread.join(3_000);
                     expect(!thread.isAlive(), "a thread has outlived its race");
                 }
+            }
+        }
+    }
+
+    private static void aStartedCheckoutTellsTheEndOfBorrowingAndCanBeClosed(Path work) throws Exception {
+        Path folder = work.resolve("ended");
+        RunsTest.storeBorrowed(folder, null, System.currentTimeMillis() - 1);
+        try (var silent = new ServerSocket(0, 0, InetAddress.getLoopbackAddress())) {
+            Builder builder = Agent.builder(folder, "P").root("any").sendLoginName(false)
+                    .url("https://127.0.0.1:" + silent.getLocalPort()).ca("sha256:" + "ab".repeat(32));
+            try (Checkout seat = builder.start(Duration.ofHours(1), Map.of("SOLVER", 40))) {
+                long deadline = SystemClocks.awake() + 30_000;
+                while (seat.notices().isEmpty() && SystemClocks.awake() < deadline) Thread.sleep(20);
+                String notices = seat.notices().toString();
+                expect(!seat.isHeld() && notices.startsWith("[SOLVER was borrowed until"), notices);
             }
         }
     }

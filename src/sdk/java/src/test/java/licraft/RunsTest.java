@@ -55,14 +55,17 @@ final class RunsTest {
         }
     }
 
-    /** An unsigned state, as older agents have stored it. It has no address, so no checkout sends anything. */
     private static void storeBorrowed(Path folder, List<String> runTags) throws Exception {
-        long tomorrow = System.currentTimeMillis() + State.DAY;
+        storeBorrowed(folder, runTags, System.currentTimeMillis() + State.DAY);
+    }
+
+    /** An unsigned state, as older agents have stored it. It has no address, so no checkout sends anything. */
+    static void storeBorrowed(Path folder, List<String> runTags, long until) throws Exception {
         Json names = Json.of("instance", "1", "account", "Acme", "virtual_account", "Default");
-        Json license = Json.of("tag", "SOLVER", "name", "Solver", "count", 40, "borrowed_until", tomorrow);
+        Json license = Json.of("tag", "SOLVER", "name", "Solver", "count", 40, "borrowed_until", until);
         var s = new State(Json.of("key", Crypto.newKey(), "registration", names, "run_tags", runTags,
                 "wanted", Json.of("type", "authorize", "licenses", List.of(license)),
-                "authorization", names.with("licenses", List.of(license), "next_contact", tomorrow)));
+                "authorization", names.with("licenses", List.of(license), "next_contact", until)));
         Files.write(Files.createDirectories(folder).resolve(Folder.STATE), s.toJson().bytes());
     }
 
