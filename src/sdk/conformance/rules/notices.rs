@@ -122,10 +122,10 @@ fn support(run: &mut Run) -> Result<()> {
     let has_failure = written.lines().any(|line| line.contains(&server) && line.contains(ISSUER));
     ensure!(has_failure, "no line of the support file says why {server} has failed");
 
-    // Go and Java have their own formats, and Java's key is a JWK.
+    // Go and Java have their own formats.
     let state = fs::read(run.path("checkout/agent.json")).or_else(|_| fs::read(run.path("checkout/state.json")))?;
     let state: Value = serde_json::from_slice(&state)?;
-    let key = [&state["key"], &state["Key"], &state["key"]["d"]].into_iter().find_map(Value::as_str);
+    let key = [&state["key"], &state["Key"], &state["key"]["private"]].into_iter().find_map(Value::as_str);
     let seat_key = URL_SAFE_NO_PAD.encode(run.seat_key.as_ref().context("no response had a key")?.0);
     for (what, secret) in [
         ("the token", TOKEN),
