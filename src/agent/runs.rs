@@ -55,6 +55,8 @@ pub struct Peek {
     pub has_borrowed_all: bool,
     /// It has borrowed anything, or may have.
     pub has_borrowed: bool,
+    /// It has any license that its processes could share.
+    pub has_licenses: bool,
 }
 
 impl Peek {
@@ -70,6 +72,7 @@ impl Peek {
             is_due: record.authorization.as_ref().is_none_or(|last| last.next_contact <= time),
             has_borrowed_all: licenses.iter().all(is_borrowed),
             has_borrowed: borrowed().next().is_some() || record.is_borrowing(),
+            has_licenses: !record.licenses().is_empty(),
         })
     }
 }

@@ -115,12 +115,14 @@ impl<'a> RunningCall<'a> {
     /// Carries out [`Action::Save`]. The status does not wait for the disk.
     pub fn save(&self) -> Result<Event, AgentError> {
         let inner = self.client.inner.lock();
-        let Some(folder) = inner.sharing.as_ref().map(|sharing| sharing.folder.clone()) else {
+        let Some((folder, slot)) =
+            inner.sharing.as_ref().map(|sharing| (sharing.folder.clone(), sharing.slot_number()))
+        else {
             return Ok(Event::Saved);
         };
         let state = inner.core.state()?;
         drop(inner);
-        if let Err(why) = folder.save(&state) {
+        if let Err(why) = folder.save(slot, &state) {
             return Ok(Event::NotSaved(why));
         }
         if let Some(sharing) = &mut self.client.inner.lock().sharing {

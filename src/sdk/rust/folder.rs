@@ -63,7 +63,10 @@ fn is_own_file(name: &str) -> bool {
     let slot = name.strip_prefix("process-").map(|rest| rest.trim_end_matches(".lock"));
     [STATE, NEW_STATE, LEASES, RUN_LOCK, "lock", "mutex", "turn"].contains(&name)
         || OLD_KEYS.iter().any(|(_, file)| *file == name)
-        || slot.or(name.strip_prefix(BORROWER)).is_some_and(|number| number.parse::<usize>().is_ok())
+        || slot
+            .or(name.strip_prefix(BORROWER))
+            .or(name.strip_prefix("agent.new-"))
+            .is_some_and(|number| number.parse::<usize>().is_ok())
 }
 
 impl Folder {
@@ -171,8 +174,9 @@ impl Folder {
     }
 
     /// Replaces the state safely: it writes a new file, syncs it to disk, and then renames it.
-    pub(super) fn save(&self, state: &[u8]) -> Result<(), String> {
-        let new = self.path.join(NEW_STATE);
+    pub(super) fn save(&self, slot: usize, state: &[u8]) -> Result<(), String> {
+        // A process that has lost its turn may still be writing, and must not rename half of another one's file.
+        let new = self.path.join(if slot == 0 { NEW_STATE.into() } else { format!("{NEW_STATE}-{slot}") });
         let path = self.path.join(STATE);
         let replace = || {
             optional(system::remove(&new))?;

@@ -107,7 +107,8 @@ fn milliseconds(time: Duration) -> u64 {
 
 fn tell(notice: &str) {
     // A product without a terminal must not fail for this.
-    _ = writeln!(std::io::stderr(), "licraft: {notice}");
+    // One write keeps the lines of several processes apart.
+    _ = std::io::stderr().write_all(format!("licraft: {notice}\n").as_bytes());
 }
 
 /// Threads can share it. Calls take turns, and [`Client::status`] never waits for the network.

@@ -20,6 +20,8 @@ pub(super) struct Placement {
     moves: u32,
     /// Another run is using what this one could have had offline.
     is_borrowed_elsewhere: bool,
+    /// Held until the first result, by the checkout that asks the server for all that start at once.
+    first: Option<Lock>,
 }
 
 enum Place {
@@ -50,7 +52,8 @@ impl Placement {
         let directory = if folder.as_os_str().is_empty() { default_folder(&setup).ok() } else { Some(folder.into()) };
         let directory = directory.map(std::path::absolute).transpose();
         let directory = directory.map_err(|error| AgentError::invalid("the state directory", error))?;
-        let mut placement = Self { directory, setup, place: Place::Shared, moves: 0, is_borrowed_elsewhere: false };
+        let mut placement =
+            Self { directory, setup, place: Place::Shared, moves: 0, is_borrowed_elsewhere: false, first: None };
         placement.place = placement.likely_place(clock);
         let mut opened = placement.open_at(&placement.place, clock);
         if matches!(placement.place, Place::Shared) && placement.is_useless(&opened, clock) && placement.can_run(clock)
@@ -73,7 +76,19 @@ impl Placement {
             }
             _ => self.has_token() && !self.setup.local.run.must_remember_server,
         };
-        if is_run { Place::Run } else { Place::Shared }
+        // Runs that start at once must not all queue in the directory, only to learn that they are runs.
+        let can_run = self.has_token() || product.is_registered;
+        if is_run || can_run && !product.has_licenses && !self.becomes_first() { Place::Run } else { Place::Shared }
+    }
+
+    /// False if another checkout has been faster. Opening the state reports a directory that cannot be written.
+    fn becomes_first(&mut self) -> bool {
+        let Some(directory) = &self.directory else { return true };
+        let Ok(lock) = Folder::open(directory).and_then(|folder| folder.try_lock(RUN_LOCK, LockMode::Exclusive)) else {
+            return true;
+        };
+        self.first = lock;
+        self.first.is_some()
     }
 
     /// A directory that has borrowed the licenses, or else one that only needs to end its registration.
@@ -210,7 +225,9 @@ impl Client {
             _ => None,
         };
         let Some(place) = place else {
-            placement.lock().moves = 0;
+            let placement = &mut *placement.lock();
+            placement.moves = 0;
+            placement.first = None;
             return Ok(false);
         };
         if matches!(place, Place::Run) {
@@ -228,6 +245,7 @@ impl Client {
             Err(error) => return Err(error),
         }
         placement.place = place;
+        placement.first = None;
         placement.moves += 1;
         Ok(true)
     }
@@ -245,7 +263,7 @@ impl Client {
         }
         let inner = self.inner.lock();
         let (folder, lock) = placement.new_borrower(&inner.clock)?;
-        folder.save(&inner.core.state()?).map_err(AgentError::State)?;
+        folder.save(0, &inner.core.state()?).map_err(AgentError::State)?;
         let place = Place::Borrower { path: folder.path, lock: Some(lock) };
         placement.setup.settings.keeps_seats = true;
         let opened = placement.open_at(&place, &inner.clock)?;

@@ -51,7 +51,7 @@ impl RootChange {
             return Ok(());
         }
         match &self.before {
-            Some(state) => folder.save(state),
+            Some(state) => folder.save(0, state),
             None => folder.remove_state(),
         }
     }

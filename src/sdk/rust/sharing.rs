@@ -147,6 +147,10 @@ impl Sharing {
         self.slot.is_none() || self.read_failure.is_some()
     }
 
+    pub fn slot_number(&self) -> usize {
+        self.slot.as_ref().map_or(0, |slot| slot.number)
+    }
+
     pub const fn has_others(&self) -> bool {
         !self.others.is_empty()
     }
@@ -331,7 +335,7 @@ impl Sharing {
 
     fn save(&mut self, core: &Core) -> Result<(), String> {
         let state = core.state().map_err(reason)?;
-        self.folder.save(&state)?;
+        self.folder.save(self.slot_number(), &state)?;
         self.state = Some(state);
         Ok(())
     }
