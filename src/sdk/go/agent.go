@@ -282,6 +282,7 @@ func (a *Agent) Close() error {
 		a.leave()
 		if p := a.placement; p != nil {
 			p.unlock(&p.place)
+			p.unlockFirst()
 		}
 		a.closed, a.seats, a.seatFiles = true, seats{}, nil
 		if writes && a.failure != nil {

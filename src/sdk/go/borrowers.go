@@ -11,7 +11,8 @@ import (
 	"path/filepath"
 )
 
-// The one run that may use the borrowed licenses of a directory locks this file.
+// The one run that may use the borrowed licenses of a directory locks this file. In a directory without licenses,
+// the checkout that asks the server first does.
 const runLock = "run.lock"
 
 // borrowerPath counts from 1. These directories are never removed, only reused.
@@ -42,13 +43,18 @@ func lockBorrower(path string) (place, error) {
 
 // unlock leaves the borrowed licenses to the next run.
 func (p *placement) unlock(borrower *place) {
-	if borrower.lock == nil {
+	p.unlockRun(borrower.path, borrower.lock)
+	borrower.lock = nil
+}
+
+// unlockRun ends the runLock of a directory, unless lock is nil.
+func (p *placement) unlockRun(directory string, lock *os.File) {
+	if lock == nil {
 		return
 	}
-	if err := closeAfter(borrower.lock, unlockFile(borrower.lock)); err != nil {
-		p.config.Log.Printf("licraft: cannot unlock %s: %v", borrower.path, err)
+	if err := closeAfter(lock, unlockFile(lock)); err != nil {
+		p.config.Log.Printf("licraft: cannot unlock %s: %v", directory, err)
 	}
-	borrower.lock = nil
 }
 
 // freeBorrower locks a directory that has borrowed the licenses, or else one that only needs to end its registration.
@@ -151,7 +157,7 @@ func (a *Agent) copyTo(borrower place) (_ *Agent, err error) {
 	}
 	data, err := json.Marshal(&lasting)
 	if err == nil {
-		err = writeFile(filepath.Join(borrower.path, stateFile), data, func() error { return nil })
+		err = writeFile(filepath.Join(borrower.path, stateFile), 0, data, func() error { return nil })
 	}
 	if err != nil {
 		return nil, cannotStore(err)

@@ -7,7 +7,9 @@ import (
 	"context"
 	"crypto/ed25519"
 	"crypto/sha256"
+	"errors"
 	"os"
+	"path/filepath"
 	"reflect"
 	"strings"
 )
@@ -40,6 +42,8 @@ type placement struct {
 	place               place
 	moves               int  // Since the checkout last had a result.
 	isBorrowedElsewhere bool // Another run is using what this one could have had offline.
+
+	first *os.File // Locked until the first result, by the checkout that asks the server for all that start at once.
 }
 
 // peeked is what a state says about the licenses of a checkout. It is not verified, because it only decides where to ask.
@@ -49,6 +53,7 @@ type peeked struct {
 	isDue          bool   // The product itself must contact the server, so that its registration stays valid.
 	hasBorrowedAll bool
 	hasBorrowed    bool // It has borrowed anything, or may have.
+	hasLicenses    bool // It has any license that its processes could share.
 }
 
 func (p *placement) peek(path string) peeked { return p.config.peek(path, p.licenses) }
@@ -80,6 +85,7 @@ func (c *Config) peek(path string, licenses counts) peeked {
 		isDue:          s.Grant.NextContact <= now,
 		hasBorrowedAll: borrowed.covers(licenses),
 		hasBorrowed:    len(borrowed) > 0 || s.isBorrowing(),
+		hasLicenses:    len(s.Grant.Licenses) > 0,
 	}
 }
 
@@ -96,6 +102,7 @@ func (p *placement) open() (*Agent, error) {
 	}
 	if err != nil {
 		p.unlock(&p.place)
+		p.unlockFirst()
 		return nil, err
 	}
 	a.placement = p
@@ -108,13 +115,41 @@ func (p *placement) likelyPlace() place {
 	}
 	// A product that passes its connection string may not have it at its next start, so its directory must register.
 	isRun := p.hasToken && p.config.Connection == ""
-	if product := p.peek(p.config.Folder); product.state != nil {
+	product := p.peek(p.config.Folder)
+	if product.state != nil {
 		isRun = product.countsRuns && (!product.isDue || product.hasBorrowedAll)
 	}
-	if isRun {
+	// Runs that start at once must not all queue in the directory, only to learn that they are runs.
+	canRun := p.hasToken || product.state != nil
+	if isRun || canRun && !product.hasLicenses && !p.becomesFirst() {
 		return place{kind: placeRun}
 	}
 	return place{kind: placeShared}
+}
+
+// becomesFirst is false if another checkout has been faster. Opening the state reports a directory that cannot be written.
+func (p *placement) becomesFirst() bool {
+	directory := p.config.Folder
+	if directory == "" || makeDirectory(directory) != nil {
+		return true
+	}
+	lock, err := lockFile(filepath.Join(directory, runLock), exclusiveLock)
+	p.first = lock
+	return !errors.Is(err, errLocked)
+}
+
+// unlockFirst lets later checkouts start in the directory again.
+func (p *placement) unlockFirst() {
+	p.unlockRun(p.config.Folder, p.first)
+	p.first = nil
+}
+
+func (a *Agent) unlockFirst() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.placement != nil {
+		a.placement.unlockFirst()
+	}
 }
 
 func (p *placement) canRun() bool { return p.hasToken || p.peek(p.config.Folder).state != nil }
@@ -168,6 +203,7 @@ func (a *Agent) nextPlace(result error) *place {
 // the checkout cannot move.
 func (s *Seat) relocate(ctx context.Context, result error) (hasMoved bool, err error) {
 	a := s.agent
+	defer a.unlockFirst()
 	to := locked(a, func() *place { return a.nextPlace(result) })
 	if to == nil {
 		return false, result

@@ -74,6 +74,27 @@ func TestACheckoutStartsAtTheLikelyPlace(t *testing.T) {
 	}
 }
 
+func TestOneCheckoutAsksFirstInADirectoryWithoutLicenses(t *testing.T) {
+	config := Config{Folder: t.TempDir(), Connection: unusedConnection}
+	startsAt := func(expected placeKind) *Agent {
+		t.Helper()
+		a := openSolver(t, config)
+		if got := a.placement.place.kind; got != expected {
+			t.Fatalf("expected the place %d, got %d", expected, got)
+		}
+		return a
+	}
+	closed := startsAt(placeShared)
+	startsAt(placeRun)
+	must(t, closed.Close())
+
+	failed := &Seat{agent: startsAt(placeShared)}
+	if hasMoved, err := failed.relocate(context.Background(), errClosed); hasMoved {
+		t.Fatalf("it has moved after a failure: %v", err)
+	}
+	startsAt(placeShared)
+}
+
 func TestBorrowedLicensesServeOneRunAtATime(t *testing.T) {
 	config := Config{Folder: t.TempDir(), Connection: unusedConnection}
 	storeProduct(t, config.Folder, func(*state) {})

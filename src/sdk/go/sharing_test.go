@@ -65,6 +65,15 @@ func TestAnUnsavedStateKeepsTheTurn(t *testing.T) {
 	}
 }
 
+func TestSlotsDoNotReplaceEachOthersTemporaryFile(t *testing.T) {
+	path := t.TempDir() + "/" + stateFile
+	overtake := func() error { return writeFile(path, 1, []byte("other"), func() error { return nil }) }
+	must(t, writeFile(path, 0, []byte("own"), overtake))
+	if data, err := readFile(path); string(data) != "own" {
+		t.Errorf("the state is %q: %v", data, err)
+	}
+}
+
 func TestALargerDeniedClaimDoesNotKeepAFreeSeatAway(t *testing.T) {
 	a := openForTest(t, Config{Ephemeral: true, PID: "P", Root: anyVendor})
 	a.state.Instance = "1"

@@ -126,6 +126,7 @@ func openForCheckout(config Config, licenses counts) (*Agent, error) {
 func (s *Seat) work(waiting, renewing context.Context, starter string) {
 	a := s.agent
 	s.startFailure = s.start(waiting)
+	a.unlockFirst() // The start may have needed no request.
 	s.stopWaiting()
 	if s.startFailure != nil {
 		if unreleased := s.releaseAndClose(leaveWithin); unreleased != nil {

@@ -201,7 +201,11 @@ func (a *Agent) save() {
 	if a.failure = a.remember(); a.failure != nil || a.config.Ephemeral {
 		return
 	}
-	err := writeFile(a.statePath(), a.stored, a.keepTurn)
+	slotNumber := 0
+	if a.slot != nil {
+		slotNumber = a.slot.number
+	}
+	err := writeFile(a.statePath(), slotNumber, a.stored, a.keepTurn)
 	if a.isUnsaved = err != nil; err == nil {
 		a.seen.state = a.stored
 		a.seen.hasForeignRoot = false
@@ -241,8 +245,12 @@ func (a *Agent) commit() error {
 
 // writeFile replaces a file. After a crash, it has the old or the new content.
 // The sync can take long, so mayReplace is asked after it.
-func writeFile(path string, data []byte, mayReplace func() error) error {
+func writeFile(path string, slotNumber int, data []byte, mayReplace func() error) error {
 	temporary := path + ".new"
+	// A process that has lost its turn may still be writing, and must not rename half of another one's file.
+	if slotNumber > 0 {
+		temporary += fmt.Sprintf("-%d", slotNumber)
+	}
 	if err := removeFile(temporary); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}

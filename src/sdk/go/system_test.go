@@ -19,7 +19,7 @@ func TestTheBootHasAnID(t *testing.T) {
 func TestAnotherProgramHasTheFileOpen(t *testing.T) {
 	always := func() error { return nil }
 	path := filepath.Join(t.TempDir(), "größe 文")
-	must(t, writeFile(path, []byte("old"), always))
+	must(t, writeFile(path, 0, []byte("old"), always))
 	other, err := os.Open(path)
 	must(t, err)
 
@@ -31,7 +31,7 @@ func TestAnotherProgramHasTheFileOpen(t *testing.T) {
 	must(t, lock.Close())
 
 	time.AfterFunc(100*time.Millisecond, func() { other.Close() })
-	must(t, writeFile(path, []byte("new"), always))
+	must(t, writeFile(path, 0, []byte("new"), always))
 	if data, err := readFile(path); string(data) != "new" {
 		t.Fatal(string(data), err)
 	}

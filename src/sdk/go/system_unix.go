@@ -19,7 +19,7 @@ func openPrivate(path string, flag int) (*os.File, error) {
 	return os.OpenFile(path, os.O_RDWR|os.O_CREATE|flag, 0o600)
 }
 
-var ownFile = regexp.MustCompile(`^(state\.json(\.new)?|lock|mutex|turn|leases|run\.lock|borrowed-\d+|process-\d+(\.lock)?)$`)
+var ownFile = regexp.MustCompile(`^(state\.json(\.new(-\d+)?)?|lock|mutex|turn|leases|run\.lock|borrowed-\d+|process-\d+(\.lock)?)$`)
 
 // makePrivate closes a directory of this user to others, unless it also serves another purpose, as /tmp or a home
 // directory does. A read-only disk must not stop the product, and the files are private anyway, so it never fails.
