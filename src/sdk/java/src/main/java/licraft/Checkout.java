@@ -112,6 +112,8 @@ public final class Checkout implements AutoCloseable {
             notices.tellFailure(e);
             throw e;
         } finally {
+            // The start may have needed no request.
+            placement.unlockFirst();
             Support.noteState(agent::status);
         }
         notices.forgetWait();
@@ -366,7 +368,11 @@ public final class Checkout implements AutoCloseable {
         while (!borrowing.needsNoServer()) {
             boolean wasRegistered = isRegistered();
             try {
-                if (!takeOrMove(until, isUnknown, moves < MAX_MOVES)) break;
+                try {
+                    if (!takeOrMove(until, isUnknown, moves < MAX_MOVES)) break;
+                } finally {
+                    placement.unlockFirst();
+                }
                 isUnknown = false;
                 moves++;
             } catch (LicenseException e) {

@@ -15,7 +15,10 @@ import java.util.regex.Pattern;
 /** The files of an agent. Each lock has a file that nobody reads or replaces, and readers keep no file open. */
 final class Folder {
     static final String STATE = "state.json";
-    /** The one run that may use the borrowed licenses of a directory locks this file. */
+    /**
+     * The one run that may use the borrowed licenses of a directory locks this file. In a directory without licenses,
+     * the checkout that asks the server first does.
+     */
     static final String RUN_LOCK = "run.lock";
     /** With a number, the directory of a run that has borrowed. */
     static final String BORROWER = "borrowed-";

@@ -20,6 +20,8 @@ final class Placement {
     private final Path directory; // the product's; null if it has none
     private final Supplier<LicenseException> noDirectory;
     private LockFile runLock; // null unless the checkout has borrowed licenses, and can write their directory
+    /** Held until the first result, by the checkout that asks the server for all that start at once. */
+    private LockFile firstLock;
     private volatile boolean isBorrowedElsewhere;
 
     /** What a stored state says about the licenses. It is not verified, because it only decides where to ask. */
@@ -73,6 +75,41 @@ final class Placement {
                 : found.token() != null && setup.connection() == null;
         if (isLikelyRun) return openRun(null);
         if (found.token() == null && !product.isRegistered()) return openShared(null);
+        // Runs that start at once must not all queue in the directory, only to learn that they are runs.
+        if (product.state.licenses().isEmpty() && !becomesFirst()) return openRun(null);
+        boolean opened = false;
+        try {
+            Core core = openSharedOrRun();
+            opened = true;
+            return core;
+        } finally {
+            if (!opened) unlockFirst();
+        }
+    }
+
+    /** False if another checkout has been faster. Opening the state reports a directory that cannot be written. */
+    private synchronized boolean becomesFirst() {
+        if (directory == null) return true;
+        try {
+            firstLock = LockFile.tryLock(new Folder(directory).path.resolve(Folder.RUN_LOCK), Mode.EXCLUSIVE);
+            return firstLock != null;
+        } catch (LicenseException unwritable) {
+            return true;
+        }
+    }
+
+    /** Lets later checkouts start in the directory again. A failure must not hide the result of the request. */
+    synchronized void unlockFirst() {
+        LockFile lock = firstLock;
+        firstLock = null;
+        try {
+            if (lock != null) lock.unlock();
+        } catch (LicenseException e) {
+            Agent.warn(e.getMessage());
+        }
+    }
+
+    private Core openSharedOrRun() throws LicenseException {
         // A run may get the licenses even if the directory cannot give them. If not, it comes back and reports why.
         try {
             Core shared = openShared(null);
