@@ -17,6 +17,8 @@ final class Routes {
     private static final int BEHIND_FIREWALL = 50;
     /** Another node takes over within this time. */
     private static final long TAKEOVER = 15_000;
+    /** How long a login is not sent again to a proxy that has refused it. Repeated failures lock an account. */
+    private static final long SPARE_LOGIN = 15 * 60_000;
 
     private final ProxyChoice configured;
     /** The company's proxy for each URL that it has led to. Another URL of the same server can be a private one. */
@@ -25,6 +27,10 @@ final class Routes {
     private final Map<URI, Long> silent = new ConcurrentHashMap<>();
     private volatile boolean hasConnectedDirectly;
     private volatile long responseTime;
+    private volatile Refusal refusal; // null if there has been none
+
+    /** When and why the company's proxy has turned down a request with a login. */
+    private record Refusal(long time, String why) {}
 
     /**
      * What the round knows about the server.
@@ -112,7 +118,12 @@ final class Routes {
         return hasConnectedDirectly && SystemClocks.awake() - since < TAKEOVER || !silent.keySet().containsAll(all);
     }
 
-    private void fallBack(Connection connection, CompanyProxy proxy, Failure direct, Search search) throws Failure {
+    /** Tries the company's proxy, after the direct way has failed. */
+    void fallBack(Connection connection, CompanyProxy proxy, Failure direct, Search search) throws Failure {
+        Refusal last = refusal;
+        if (last != null && SystemClocks.awake() - last.time < SPARE_LOGIN) {
+            throw new Failure(direct.kind, direct.getMessage() + ", and " + last.why, direct);
+        }
         if (proxy.obstacle() != null) {
             throw new Failure(direct.kind, direct.getMessage() + "; " + proxy.obstacle(), direct);
         }
@@ -123,6 +134,9 @@ final class Routes {
         } catch (Failure e) {
             // The server may only be restarting. Nobody has chosen this proxy, so it must not end a wait for that.
             boolean isMismatch = e.kind == Kind.UNTRUSTED || e.kind == Kind.FOREIGN_CERTIFICATE;
+            if (isMismatch && search.outlastsProxy && ProxyChoice.login(proxy.address()) != null) {
+                refusal = new Refusal(SystemClocks.awake(), e.getMessage());
+            }
             boolean decides = isMismatch ? !search.outlastsProxy : e.kind == Kind.TLS_DATES;
             throw new Failure(decides ? e.kind : direct.kind, direct.getMessage() + ", and " + e.getMessage(), e);
         }

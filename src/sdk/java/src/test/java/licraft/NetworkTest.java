@@ -39,6 +39,7 @@ final class NetworkTest {
             server.start();
             aPublicServerIsTriedThroughThePlatformProxy(work, proxy.getLocalSocketAddress());
             aPrivateServerIsTriedOnlyDirectly(work, proxy.getLocalSocketAddress());
+            aWaitSendsARefusedLoginOnlyOnce(proxy.getLocalPort());
         }
         onlyAddressesOfTheInternetArePublic();
         aRaceLeavesNothingBehind(work);
@@ -69,6 +70,26 @@ final class NetworkTest {
                 LicenseException error = register(work, host);
                 expect(error.isTemporary(), error.getMessage());
                 expect(QUESTIONS.isEmpty() && CONNECTS.isEmpty(), "the platform was asked for " + QUESTIONS);
+            }
+        }
+    }
+
+    private static void aWaitSendsARefusedLoginOnlyOnce(int port) {
+        CONNECTS.clear();
+        URI url = URI.create("https://" + PUBLIC_HOST);
+        var proxy = new CompanyProxy(ProxyChoice.parse("http://ann:wrong@127.0.0.1:" + port), null);
+        var routes = new Routes(new ProxyChoice(null, List.of()));
+        var search = new Routes.Search(List.of(url), true);
+        for (int attempt = 0; attempt < 3; attempt++) {
+            var connection = new Connection(url, null, new Silence(List.of(url)));
+            try {
+                routes.fallBack(connection, proxy, Failure.timeout(null), search);
+                throw new AssertionError("the proxy has opened a connection");
+            } catch (Failure e) {
+                expect(e.kind == Failure.Kind.TIMEOUT, "the proxy has ended the wait: " + e.getMessage());
+                expect(CONNECTS.size() == 1, "the proxy has got " + CONNECTS);
+            } finally {
+                connection.end();
             }
         }
     }
