@@ -3,6 +3,7 @@
 use super::checkout::{connect_by_environment, connection, with_directory};
 use super::jobs::end_leases;
 use super::rule;
+use crate::run::Sent;
 use crate::server::{JOB_TOKEN, LEASE, TOKEN, entitlement, must};
 use crate::{Rule, Run};
 use anyhow::{Context, Result, anyhow, ensure};
@@ -13,6 +14,7 @@ pub(super) const RULES: &[Rule] = &[
     rule("runs.environment", environment, "Of five runs of 40, two work. They leave nothing, and spend no token."),
     rule("runs.job-token", job_token, "The same holds with a token for jobs."),
     rule("runs.settings", settings, "A string in the settings registers the directory, whose runs then need none."),
+    rule("runs.at-once", at_once, "While one checkout registers an empty directory, another one starts as a run."),
     rule("runs.no-directory", no_directory, "Runs need no usable directory."),
     rule("runs.killed", killed, "The seats of a killed run return with its lease, and no other run takes them over."),
     rule("runs.nested", nested, "A nested checkout uses the seats of its run, and requests only what is missing."),
@@ -145,6 +147,56 @@ fn settings(run: &mut Run) -> Result<()> {
     run.set("connection", "");
     five_runs(run, "checkout")?;
     leaves_products(run, 1)
+}
+
+/// Starts a checkout, and returns its registration. It stops the process, whose retries would count as those of another.
+fn hold_registration(run: &mut Run, process: usize, directory: &str) -> Result<Sent> {
+    run.switch(process);
+    let registration =
+        run.sends(&format!("checkout {} 600000 SOLVER=40", run.path(directory).display()), "register")?;
+    run.suspend(true)?;
+    Ok(registration)
+}
+
+/// Lets the process go on, until its checkout has succeeded.
+fn serve_held(run: &mut Run, process: usize, registration: Sent) -> Result<()> {
+    run.switch(process);
+    run.serve(registration)?;
+    run.suspend(false)?;
+    run.ends("ok")
+}
+
+/// The registrations of processes 0 and 1, which start in the same empty directory.
+fn start_at_once(run: &mut Run, directory: &str) -> Result<(Sent, Sent)> {
+    let first = hold_registration(run, 0, directory)?;
+    ensure!(first.payload["ephemeral"] != true, "the first checkout does not register its directory");
+    let second = hold_registration(run, 1, directory)?;
+    ensure!(second.payload["ephemeral"] == true, "the second checkout has queued in the directory");
+    Ok((first, second))
+}
+
+fn at_once(run: &mut Run) -> Result<()> {
+    sell(run, by_run())?;
+    connect_by_settings(run);
+    // The first checkout must not give up on the server while a slow driver starts.
+    run.switch(1);
+    run.says("state", "unregistered")?;
+
+    let (first, second) = start_at_once(run, "checkout")?;
+    serve_held(run, 1, second)?;
+    server_counts(run, "SOLVER", 40)?;
+    serve_held(run, 0, first)?;
+    server_counts(run, "SOLVER", 80)?;
+    check_in(run, &[0, 1])?;
+    leaves_products(run, 1)?;
+
+    sell(run, by_instance())?;
+    let (first, second) = start_at_once(run, "other")?;
+    serve_held(run, 0, first)?;
+    serve_held(run, 1, second)?;
+    server_counts(run, "SOLVER", 40).context("the checkouts do not share their seats")?;
+    check_in(run, &[0, 1])?;
+    leaves_products(run, 2)
 }
 
 fn no_directory(run: &mut Run) -> Result<()> {
