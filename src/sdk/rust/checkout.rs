@@ -270,7 +270,7 @@ impl Checkout {
         self.client().interrupt.set(false);
         self.client().withdraw_offer();
         let result = self.holder.release();
-        self.client().unlock_borrowed();
+        self.client().unlock_directory();
         result?;
         if has_returned { Ok(()) } else { Err(AgentError::State("the thread that renews has panicked".into())) }
     }

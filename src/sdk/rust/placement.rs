@@ -215,6 +215,7 @@ impl Client {
         give_back: impl FnOnce() -> Result<(), AgentError>,
     ) -> Result<bool, AgentError> {
         let Some(placement) = &self.placement else { return Ok(false) };
+        let _first = placement.lock().first.take();
         let is_turned_away = self.status().instance.is_none()
             && matches!(result, Err(AgentError::Refused { .. } | AgentError::Unsigned(_)));
         let must_become_run = result.is_ok() && self.read_core(Core::must_become_run);
@@ -225,9 +226,7 @@ impl Client {
             _ => None,
         };
         let Some(place) = place else {
-            let placement = &mut *placement.lock();
-            placement.moves = 0;
-            placement.first = None;
+            placement.lock().moves = 0;
             return Ok(false);
         };
         if matches!(place, Place::Run) {
@@ -245,7 +244,6 @@ impl Client {
             Err(error) => return Err(error),
         }
         placement.place = place;
-        placement.first = None;
         placement.moves += 1;
         Ok(true)
     }
@@ -298,11 +296,12 @@ impl Client {
         })
     }
 
-    /// Leaves the borrowed licenses to the next run.
-    pub(super) fn unlock_borrowed(&self) {
-        if let Some(placement) = &self.placement
-            && let Place::Borrower { lock, .. } = &mut placement.lock().place
-        {
+    /// Leaves the directory and its borrowed licenses to the next run.
+    pub(super) fn unlock_directory(&self) {
+        let Some(placement) = &self.placement else { return };
+        let placement = &mut *placement.lock();
+        placement.first = None;
+        if let Place::Borrower { lock, .. } = &mut placement.place {
             *lock = None;
         }
     }
