@@ -2,7 +2,9 @@
 //!
 //! The response grants nothing, so it has no signature, and the query changes no state on either side.
 
-use crate::message::PROTOCOL;
+use crate::exchange::Job;
+use crate::message::{LicenseAnswer, PROTOCOL};
+use crate::record::Record;
 use crate::{AgentError, Core, Now, Request};
 use crypto::jws::{Header, Jws};
 use serde::{Deserialize, Serialize};
@@ -59,6 +61,23 @@ pub struct Availability {
     pub owned: u64,
     /// How many a new checkout would get now, without waiting and without overage.
     pub free: u64,
+}
+
+impl Availability {
+    /// The licenses that a stored state has borrowed. It is not verified, because the list grants nothing.
+    #[doc(hidden)]
+    pub fn borrowed(state: &[u8], now: Now) -> Result<Vec<Self>, AgentError> {
+        let record = Record::read(state)?;
+        let time = record.time.at(now);
+        let borrowed = record.licenses().iter().filter(|license| license.borrowed_until > Some(time));
+        let entry = |license: &LicenseAnswer<'_>| Self {
+            tag: license.tag.to_string(),
+            name: license.name.to_string(),
+            owned: license.count,
+            free: license.count,
+        };
+        Ok(borrowed.map(entry).collect())
+    }
 }
 
 impl From<PoolStatus> for Availability {
@@ -135,6 +154,26 @@ impl Core {
     #[must_use]
     pub fn query_token(&self) -> Option<String> {
         if self.record.registration.is_some() { None } else { self.default_token.clone() }
+    }
+
+    /// A `time` request for a sender whose clock has turned out to be wrong, and the hash that its response must have.
+    #[doc(hidden)]
+    pub fn time_query(&mut self, token: Option<&str>, now: Now) -> Result<(Request, [u8; 32]), AgentError> {
+        self.now = now;
+        let job = token.map_or(Job::Numbered, |token| Job::Report(Some(input::typed::token(token))));
+        let (body, hash) = self.signed(&job, self.time_question(&job), false)?;
+        let time = self.record.time.newest;
+        let timeout_ms = self.timeout_ms.clamp(1, crate::exchange::ATTEMPT);
+        Ok((Request { url: self.url().to_owned(), body, time, or_later: true, timeout_ms }, hash))
+    }
+
+    /// Takes the response to that request.
+    #[doc(hidden)]
+    pub fn take_time(&mut self, body: &[u8], request: &[u8; 32], now: Now) -> Result<(), AgentError> {
+        let signed = serde_json::from_slice(body).map_err(crate::trust::untrusted)?;
+        let answer = self.verify(signed, request, self.record.registration.is_none())?.answer;
+        self.record.time.learn(answer.time, answer.confirmed_time, now);
+        Ok(())
     }
 
     /// The query, which any URL can take. Without a `token`, the product must be registered.

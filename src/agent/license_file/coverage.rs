@@ -23,6 +23,8 @@ pub struct Source {
 #[non_exhaustive]
 pub struct Coverage {
     pub machine_code: Option<String>,
+    /// The standard directory, if the product reads it.
+    pub directory: Option<String>,
     /// The blocks of the product's vendor, for any machine.
     pub sources: Vec<Source>,
     /// The path of a file of another vendor.
@@ -232,6 +234,14 @@ impl Coverage {
         Some(AgentError::denied(code, &wanted.tag, &texts.join(" "), cause))
     }
 
+    /// Why the files give no license at all, if one of them is the cause.
+    #[must_use]
+    pub fn first_denial(&self, now: Now) -> Option<AgentError> {
+        // Without a block, only an unusable file can be the cause, whatever the tag.
+        let tags = self.sources.iter().flat_map(|source| source.block.tags()).chain([""]);
+        tags.map(|tag| LicenseCount { tag: tag.into(), count: 1 }).find_map(|wanted| self.denial(&wanted, now))
+    }
+
     fn wrong_version(&self, entry: &Entry<'_>) -> String {
         let License { tag, proof, .. } = entry.license;
         match (&self.release_date, &proof.policy.maintenance_until) {
@@ -258,10 +268,9 @@ impl Coverage {
         let lacking = self.sources.first().zip(tag).map(|(source, tag)| format!("{} lacks {tag}", source.path));
         let remark = lacking.or_else(|| Some(format!("{} is from another vendor", self.foreign.as_ref()?)));
         let remark = remark.map(|remark| format!(", and the license file {remark}")).unwrap_or_default();
-        let offer = self
-            .machine_code
-            .as_ref()
-            .map(|code| format!("; for a license file, send the vendor the machine code {code}"));
+        let place = self.directory.as_ref().map(|path| format!(" (NAME.lic in {path})")).unwrap_or_default();
+        let offer = self.machine_code.as_ref();
+        let offer = offer.map(|code| format!("; for a license file{place}, send the vendor the machine code {code}"));
         let advice = "ask your license administrator for one, and enter it in the product or set LICRAFT_CONNECTION";
         AgentError::no_connection(&format!("is set{remark}"), &format!("{advice}{}", offer.unwrap_or_default()))
     }

@@ -1,7 +1,7 @@
 //! A host name that the network assigns, and the directories that older agents have named after one.
 //! `src/sdk/processes.md` has the rules.
 
-use crate::folder::{BORROWER, Folder, STATE};
+use crate::folder::{Folder, STATE};
 use crate::{now, system};
 use agent::Peek;
 use std::path::{Path, PathBuf};
@@ -58,7 +58,7 @@ fn best_candidate(present: &Path) -> Option<PathBuf> {
     };
     let candidates = parent.read_dir().ok()?.flatten().map(|entry| entry.path()).filter(is_candidate);
     candidates.max_by_key(|path| {
-        let runs = (1..).map(|number: u64| path.join(format!("{BORROWER}{number}"))).take_while(|run| run.exists());
+        let runs = crate::placement::borrowers(path).take_while(|run| run.exists());
         let has_borrowed = runs.chain([path.clone()]).any(|directory| peek(directory).has_borrowed);
         let saved = path.join(STATE).metadata().and_then(|about| about.modified()).ok();
         (has_borrowed, peek(path.clone()).is_registered, path == present, saved)

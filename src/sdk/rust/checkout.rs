@@ -107,7 +107,9 @@ impl Checkout {
         let borrow_days = borrowing::days_from_environment()?;
         let folder = folder.filter(|folder| !folder.as_os_str().is_empty());
         let given = (folder.map(Path::to_owned), setup.clone());
-        support::note("licenses", || format!("{licenses:?}"));
+        support::note("licenses", || {
+            Vec::from_iter(licenses.iter().map(|one| format!("{}={}", one.tag, one.count))).join(" ")
+        });
         let (files, licenses) = FromFiles::take(&setup, licenses);
         let scope = setup.scope.get_or_insert_with(scope_of_thread).clone();
         setup.local.run.must_remember_server = setup.connection.is_some();
@@ -232,17 +234,15 @@ impl Checkout {
         self.holder.status()
     }
 
-    /// As [`available`](crate::available()). The seats of this checkout are not free.
+    /// As [`available`](crate::available()). The seats of this checkout are free only if another would share them.
     ///
     /// # Errors
     /// As [`available`](crate::available()).
     pub fn available(&self) -> Result<Vec<Availability>, AgentError> {
         // A run's token may have expired, but its registration is valid.
-        if self.client().status().instance.is_some() {
-            return self.holder.files.available(self.client().available_within(self.holder.server_wait));
-        }
+        let is_registered = self.client().status().instance.is_some();
         let (folder, setup) = &self.given;
-        crate::available(folder.as_deref(), setup.clone())
+        crate::available::list(folder.as_deref(), setup.clone(), is_registered.then(|| self.client()))
     }
 
     /// For other calls, such as [`Call::Measure`].

@@ -426,7 +426,7 @@ impl Client {
     }
 
     fn drive(&self, first: Event, wait: Option<Duration>) -> Result<Vec<u8>, AgentError> {
-        let is_routine = matches!(first, Event::Call(Call::Maintain | Call::Measure { .. }));
+        let is_routine = matches!(first, Event::Call(Call::Maintain | Call::Measure { .. } | Call::Deregister));
         let result = self.run_call(first, wait);
         if let Err(error) = &result {
             support::note("failure", || error.to_string());

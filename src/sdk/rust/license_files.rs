@@ -48,6 +48,9 @@ impl LicenseFiles {
             places: places(reads_standard_directory),
             read_at: 0,
         };
+        if reads_standard_directory {
+            files.coverage.directory = system::license_directory().map(|path| path.display().to_string());
+        }
         files.read();
         files
     }
@@ -87,7 +90,12 @@ impl LicenseFiles {
         let path = path.display().to_string();
         for block in license_file::read(&content) {
             support::note(&format!("license file {path}"), || match &block {
-                Ok(block) => format!("{block:?}"),
+                Ok(block) => {
+                    let Block { customer, machine, issued, .. } = block;
+                    let tags = Vec::from_iter(block.tags()).join(", ");
+                    let root = crypto::certificate::fingerprint_of_hash(&block.root);
+                    format!("{tags} for {customer} on {machine}, issued {} below the root {root}", agent::date(*issued))
+                }
                 Err(why) => format!("damaged: {why}"),
             });
             match block {

@@ -34,8 +34,15 @@ enum Place {
 }
 
 /// The directories of runs that have borrowed, in order. They are never removed, only reused.
-fn borrowers(directory: &Path) -> impl Iterator<Item = PathBuf> {
+pub(super) fn borrowers(directory: &Path) -> impl Iterator<Item = PathBuf> {
     (1..).map(move |number: u64| directory.join(format!("{BORROWER}{number}")))
+}
+
+/// A state that cannot be read, or that is another vendor's, is like none. Opening it reports why.
+pub(super) fn own_state(path: &Path, setup: &Setup) -> Option<Vec<u8>> {
+    let state = Folder { path: path.into() }.state().ok()??;
+    let own = setup.settings.root.as_ref().and_then(root_mark);
+    (own.is_none() || vendor_mark(None, Some(path)).ok().flatten() == own).then_some(state)
 }
 
 /// Whether a product or one of its runs has a state in `directory`.
@@ -115,14 +122,9 @@ impl Placement {
         None
     }
 
-    /// A state that cannot be read, or that is another vendor's, is like none. Opening it reports why.
     fn peek(&self, path: &Path, clock: &Clock) -> Peek {
-        let Ok(Some(state)) = (Folder { path: path.into() }).state() else { return Peek::default() };
-        let own = self.setup.settings.root.as_ref().and_then(root_mark);
-        if own.is_some() && vendor_mark(None, Some(path)).ok().flatten() != own {
-            return Peek::default();
-        }
-        Peek::new(&state, &self.setup.local.run.licenses, clock()).unwrap_or_default()
+        let state = own_state(path, &self.setup);
+        state.and_then(|state| Peek::new(&state, &self.setup.local.run.licenses, clock()).ok()).unwrap_or_default()
     }
 
     const fn has_token(&self) -> bool {

@@ -1,9 +1,9 @@
 //! Sends the pool query of [`agent::pools`].
 
-use crate::Client;
+use crate::{Client, Inner};
 use agent::message::RefusedAnswer;
 use agent::pools::{Detail, Pools};
-use agent::{AgentError, Event, Failure};
+use agent::{AgentError, Event, Failure, Request};
 use std::time::{Duration, Instant};
 
 /// The pause after all URLs have failed. A failover takes about a second.
@@ -26,12 +26,18 @@ impl Client {
         let begun = Instant::now();
         let timeout = Duration::from_millis(self.inner.lock().core.timeout_ms).min(limit.max(SHORTEST_LIMIT));
         let mut attempts = 0;
+        let mut has_asked_time = false;
         loop {
             let mut query = self.read_core(|core, now| core.pool_query(token, detail, now))?;
             let left = timeout.saturating_sub(begun.elapsed()).max(RETRY);
             query.timeout_ms = query.timeout_ms.min(crate::milliseconds(left));
             attempts += 1;
             let event = self.race(&query).event;
+            if !has_asked_time && shows_wrong_clock(&event) {
+                has_asked_time = true;
+                self.learn_time(token, query.timeout_ms)?;
+                continue;
+            }
             if let Event::Answer { status: 503, body } = &event {
                 self.inner.lock().core.take_hints(body);
             }
@@ -44,6 +50,29 @@ impl Client {
             }
             self.interrupt.sleep(RETRY)?;
         }
+    }
+
+    /// Without a response, the next query reports what is wrong.
+    fn learn_time(&self, token: Option<&str>, timeout_ms: u64) -> Result<(), AgentError> {
+        let (request, hash) = {
+            let Inner { core, clock, .. } = &mut *self.inner.lock();
+            core.time_query(token, clock())?
+        };
+        let Event::Answer { status: 200, body } = self.race(&Request { timeout_ms, ..request }).event else {
+            return Ok(());
+        };
+        let Inner { core, clock, .. } = &mut *self.inner.lock();
+        core.take_time(&body, &hash, clock())
+    }
+}
+
+fn shows_wrong_clock(event: &Event) -> bool {
+    match event {
+        Event::Failed(failure, _) => *failure == Failure::Dates,
+        Event::Answer { body, .. } => {
+            serde_json::from_slice::<RefusedAnswer<'static>>(body).is_ok_and(|problem| problem.code == "clock-skew")
+        }
+        _ => false,
     }
 }
 

@@ -121,8 +121,8 @@ fn variables() -> BTreeMap<String, String> {
 
 fn without_token(connection: &ConnectionString) -> String {
     let kind = if connection.ephemeral { "a token for jobs" } else { "a token" };
-    let vendor = token_mark(&connection.token).unwrap_or("unknown");
-    format!("{} with the CA {} and {kind} of the vendor {vendor}", connection.urls.join(", "), connection.ca)
+    let vendor = token_mark(&connection.token).map(|mark| format!(" of the vendor {mark}")).unwrap_or_default();
+    format!("{} with the CA {} and {kind}{vendor}", connection.urls.join(", "), connection.ca)
 }
 
 fn without_login(proxy: &str) -> String {

@@ -62,7 +62,7 @@ impl Vendor {
 
     /// Runs a verb of `license-file`, and returns the file that the customer gets.
     fn mail(&self, verb: &str, options: &str) -> Vec<u8> {
-        self.central(&format!("license-file {verb} SUB {options} --output {FILE} --yes"));
+        self.central(&format!("license-file {verb} SUB {options} --out {FILE} --yes"));
         fs::read(self.site.path(FILE)).unwrap()
     }
 

@@ -18,7 +18,7 @@ impl Files {
     fn new() -> Self {
         let directory = tempfile::tempdir().unwrap();
         let mut command = Command::new(env!("CARGO_BIN_EXE_licraft"));
-        command.args(["central", "test-licenses", "CAD=2", "--output"]).arg(directory.path());
+        command.args(["central", "test-licenses", "CAD=2", "--out"]).arg(directory.path());
         succeeded("test-licenses", command.output().unwrap());
         Self { directory, home: Home::new() }
     }

@@ -84,7 +84,8 @@ pub(super) fn status(mut connection: Connection, format: Format) -> Result<ExitC
     if overview.status.is_none() && overview.other_directories.is_empty() && overview.license_files.is_empty() {
         // This also reports a registration that only root can read.
         open(&connection, None).map_err(|error| {
-            error.hint("register with `licraft agent register`, or send the vendor the machine code for a license file")
+            error.hint("register with `licraft agent register`, or send the vendor the machine code, and save the license file as \
+                 /etc/licraft-licenses/NAME.lic")
         })?;
     }
     Ok(ExitCode::SUCCESS)

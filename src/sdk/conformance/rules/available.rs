@@ -50,7 +50,9 @@ fn server(run: &mut Run) -> Result<()> {
     run.has_no_directory()?;
 
     run.ok(&format!("{} 0 SEAT=2", with_directory(run)))?;
-    lists(run, "checkout-available", &["SEAT=5/10"])?;
+    lists(run, &format!("available {}", run.path("other").display()), &["SEAT=5/10"])?;
+    run.note("another checkout of the directory would share the two seats");
+    lists(run, "checkout-available", &["SEAT=7/10"])?;
     run.ok("checkin")?;
     run.note("a registered product needs no token");
     run.set_variable(ConnectionString::VARIABLE, "");

@@ -1,7 +1,7 @@
 //! The licenses that a checkout takes from license files.
 
 use crate::license_files::LicenseFiles;
-use agent::{AgentError, Availability, LicenseCount, Setup, Status};
+use agent::{AgentError, LicenseCount, Setup, Status};
 use parking_lot::Mutex;
 
 pub(super) struct FromFiles {
@@ -78,12 +78,5 @@ impl FromFiles {
             let (coverage, now) = files.coverage();
             coverage.add_to(status, &self.taken, now);
         }
-    }
-
-    pub fn available(
-        &self,
-        from_server: Result<Vec<Availability>, AgentError>,
-    ) -> Result<Vec<Availability>, AgentError> {
-        crate::available::with_files(from_server, &mut self.files.lock())
     }
 }
