@@ -3,7 +3,7 @@
 use super::rig::{Product, Rig, counts, purchase, time};
 use super::{DAY, HOUR, START};
 use agent::{Call, DenialCause};
-use central::admin::{Booking, CancelOrder, Day, NewLine, OrderAction, Request, SetLicense};
+use central::admin::{Booking, CancelOrder, Day, FileAction, IssueFile, NewLine, OrderAction, Request, SetLicense};
 use license::{AlertKind, Command, Millis, Severity};
 use serde_json::{Value, json};
 use std::sync::Arc;
@@ -408,4 +408,47 @@ fn an_upgrade_is_no_expiry_but_a_dropped_license_is() {
     let state = rig.state();
     let pool = state.pool(rig.places[0], open).unwrap();
     assert_eq!((pool.purchased, state.withdrawn(pool, state.now()).replaced), (1, 0), "both were sold together");
+}
+
+/// A site whose products have used all `sold` of each license, before a license file took one of each.
+fn site_after_a_file(sold: u64) -> (Rig, Vec<Product>) {
+    let mut rig = site();
+    rig.tell(0, state("active", sold, 365));
+    rig.on_day(10);
+    let mut holders = Vec::new();
+    for tag in TAGS {
+        for _ in 0..sold {
+            let mut holder = rig.checkout();
+            rig.tick();
+            rig.call(&mut holder, Call::Request(counts(tag, 1))).unwrap();
+            holders.push(holder);
+        }
+    }
+    rig.tick();
+    let file = IssueFile { machine: "B028-6D58-B9E5-B52B-CF9C".into(), uncounted: true, ..IssueFile::default() };
+    rig.ask(Request::ChangeLicenseFile { subscription: "SUB".into(), action: FileAction::Issue(file), dry_run: false });
+    rig.tick();
+    rig.synchronize();
+    (rig, holders)
+}
+
+#[test]
+fn a_license_file_takes_licenses_at_once_and_raises_no_expiry_alert() {
+    for sold in [2, 1] {
+        let (mut rig, mut holders) = site_after_a_file(sold);
+        let alerts = [AlertKind::LicensesExpired, AlertKind::LicensesExpiring].map(|kind| rig.alerts(kind).len());
+        assert_eq!(alerts, [0, 0], "{sold}");
+        for holder in &mut holders {
+            rig.call(holder, Call::Renew).unwrap();
+        }
+        assert_eq!(rig.in_use(0, "SEAT"), sold - 1);
+
+        // As after a cancellation, overage needs at least one license on the server.
+        let mut checkout = rig.checkout();
+        let mut plain = rig.install(0, &[]);
+        for product in [&mut checkout, &mut plain] {
+            assert_eq!(TAGS.map(|tag| rig.start(product, tag, 1).is_ok()), [sold > 1, false], "{sold}");
+        }
+        assert_eq!(rig.state().check(), [""; 0]);
+    }
 }

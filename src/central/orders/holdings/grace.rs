@@ -212,14 +212,14 @@ impl Book {
             let ends = license.terms.iter().filter_map(|term| {
                 let series = term.series;
                 let end = Millis(term.end?);
-                // What has passed to a license file has no grace period on the server.
+                // What has passed to a license file has no grace period on the server, and needs no renewal.
                 if end.0 == term.start + 1 && handovers.contains(&(license.tag.as_str(), term.start)) {
                     return Some(TermEnd {
                         series,
                         end,
                         grace_until: Some(end),
                         is_suspended: false,
-                        is_replaced: false,
+                        is_replaced: true,
                     });
                 }
                 limits.get(&(license.tag.as_str(), series))?.end(series, end, has_default_grace)
