@@ -4,7 +4,7 @@ use super::rig::{Product, Rig, counts, purchase, time};
 use super::{DAY, HOUR, START};
 use agent::{Call, DenialCause};
 use central::admin::{Booking, CancelOrder, Day, FileAction, IssueFile, NewLine, OrderAction, Request, SetLicense};
-use license::{AlertKind, Command, Millis, Severity};
+use license::{AlertKind, Command, Millis, Rights, Role, Severity};
 use serde_json::{Value, json};
 use std::sync::Arc;
 
@@ -451,4 +451,22 @@ fn a_license_file_takes_licenses_at_once_and_raises_no_expiry_alert() {
         }
         assert_eq!(rig.state().check(), [""; 0]);
     }
+}
+
+#[test]
+fn what_a_license_file_has_taken_is_a_shortage_and_no_expiry() {
+    for sold in [2, 1] {
+        let (rig, _holders) = site_after_a_file(sold);
+        let state = rig.state();
+        let scope = reports::Scope::new(&state, Rights::on_server(Role::SystemAdministrator), None);
+        let [open, seat] = TAGS.map(|tag| reports::Advice::of(&scope, state.license(rig.license(tag)).unwrap()));
+        assert_eq!([open.to_buy, open.to_renew, seat.to_renew], [1, 0, 0], "{}", open.sentence());
+        assert!(open.expiry.is_none() && seat.expiry.is_none());
+    }
+    let (mut rig, mut holders) = site_after_a_file(2);
+    for holder in &mut holders {
+        rig.call(holder, Call::Renew).unwrap();
+    }
+    let mut late = rig.checkout();
+    assert_eq!(rig.start(&mut late, "SEAT", 1), Err(Some(DenialCause::Busy)));
 }

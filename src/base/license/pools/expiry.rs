@@ -46,7 +46,7 @@ impl State {
                 pool.ending_at(end).filter(|term| is_of_kind(license, term)).map(|term| term.quantity).sum();
             ended.min(pool.purchased_before(end).saturating_sub(pool.purchased_at(end).max(pool.purchased_at(at))))
         };
-        let ends = BTreeSet::from_iter(pool.ends().filter(|end| *end <= at));
+        let ends = BTreeSet::from_iter(pool.ends().filter(|end| *end <= at && !pool.is_handover(*end)));
         let recent = ends.iter().filter(|end| pool.evaluated < end.plus(LICENSES_EXPIRED_SHOWN));
         Withdrawn {
             replaced: recent.map(|end| lost(*end, License::is_replaced)).sum(),

@@ -131,16 +131,26 @@ impl Pool {
         self.coming_losses(lead).min()
     }
 
+    /// Whether licenses have passed to license files at `end`. Central sends those as a term of one millisecond.
+    pub(crate) fn is_handover(&self, end: Millis) -> bool {
+        self.ending_at(end).map(|term| term.start).min().is_some_and(|start| start.plus(1) == end)
+    }
+
+    /// The ends of terms that are still news. What a license file has taken has not expired.
+    fn expiries(&self) -> impl Iterator<Item = (Millis, u64)> {
+        self.past_losses(LICENSES_EXPIRED_SHOWN).filter(move |(end, _)| !self.is_handover(*end))
+    }
+
     /// The last end of a term that is still news, and how many fewer licenses there are since.
     #[must_use]
     pub fn expired(&self) -> Option<(Millis, u64)> {
-        self.past_losses(LICENSES_EXPIRED_SHOWN).max()
+        self.expiries().max()
     }
 
     /// The purchased quantity, with the licenses that have [`Self::expired`] and may still be renewed.
     #[must_use]
     pub fn held(&self) -> u64 {
-        self.purchased + self.past_losses(LICENSES_EXPIRED_SHOWN).map(|(_, fewer)| fewer).max().unwrap_or(0)
+        self.purchased + self.expiries().map(|(_, fewer)| fewer).max().unwrap_or(0)
     }
 
     /// The ends up to `now` that the pool learns of when `terms` replace its own.
@@ -360,7 +370,10 @@ impl State {
         let pools = || self.serving_pools(va, license.id);
         let terms = Vec::from_iter(pools().flat_map(|pool| &pool.terms).cloned());
         if quantity_at(&terms, now) > 0 {
-            let ended = pools().filter_map(Pool::expired).filter(|(_, fewer)| *fewer >= missing);
+            let expired = |pool: &Pool| {
+                if self.is_upgraded() { pool.expired() } else { pool.past_losses(LICENSES_EXPIRED_SHOWN).max() }
+            };
+            let ended = pools().filter_map(expired).filter(|(_, fewer)| *fewer >= missing);
             return ended.max().map(|(end, _)| self.unless_suspended(license, Cause::Ended(end)));
         }
         let next = next_change(&terms, now).map(|(start, _)| Cause::NotStarted(start));
