@@ -104,6 +104,7 @@ pub fn danger(text: &str) -> &'static str {
         "Revoke",
         "Reject",
         "Release",
+        "Withdraw",
         "Deactivate",
         "Disable",
         "Free",

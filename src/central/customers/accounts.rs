@@ -126,7 +126,10 @@ pub fn delete_virtual_account(snapshot: &Snapshot, smart: &str, name: &str, chan
     }
     withdraw_registrations(snapshot, change, |known| known.smart_account == smart && known.virtual_account == name)?;
     change.batch.remove(&VirtualAccount::key(smart, name));
-    Ok(format!("Virtual account {smart}/{name} is deleted."))
+    let mut files = book.orders().iter().flat_map(|order| &order.files);
+    let has_working_files = files.any(|file| file.last_stop.is_none_or(|stop| change.now < stop));
+    let note = if has_working_files { " Its license files cannot be revoked, and still work." } else { "" };
+    Ok(format!("Virtual account {smart}/{name} is deleted.{note}"))
 }
 
 /// Updates the accounts of servers, the registrations and the conversions of the customer `smart`. `new_names` gives

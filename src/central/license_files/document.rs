@@ -34,19 +34,25 @@ pub struct Claims<'a> {
     pub licenses: &'a [FileLicense],
 }
 
-pub fn document(keys: &Keys, vendor: &str, label: Option<&str>, claims: &Claims) -> Result<String, PkiError> {
+pub fn document(
+    keys: &Keys,
+    vendor: &str,
+    label: Option<&str>,
+    is_uncounted: bool,
+    claims: &Claims,
+) -> Result<String, PkiError> {
     let (key, [signer, issuing]) = keys.signer();
     let header = Header::typ(TYP).with_chain([signer, issuing, keys.root()]);
     let block = STANDARD_NO_PAD.encode(Jws::sign(key, header, &to_json(claims))?.compact());
     let lines: Vec<_> = block.as_bytes().chunks(LINE_LENGTH).map(String::from_utf8_lossy).collect();
     Ok(format!(
         "{}\n\n{INSTRUCTIONS}\n-----BEGIN LICRAFT LICENSE-----\n{}\n-----END LICRAFT LICENSE-----\n",
-        summary(vendor, label, claims),
+        summary(vendor, label, is_uncounted, claims),
         lines.join("\n")
     ))
 }
 
-fn summary(vendor: &str, label: Option<&str>, claims: &Claims) -> String {
+fn summary(vendor: &str, label: Option<&str>, is_uncounted: bool, claims: &Claims) -> String {
     let label = label.map(|label| format!(" ({label})")).unwrap_or_default();
     let mut lines = vec![
         format!("License file from {vendor}"),
@@ -56,6 +62,9 @@ fn summary(vendor: &str, label: Option<&str>, claims: &Claims) -> String {
         format!("Issued:        {} (all dates are in UTC)", claims.issued.day()),
     ];
     lines.extend(claims.licenses.iter().map(|license| format!("License:       {}", in_words(license, claims.issued))));
+    if is_uncounted {
+        lines.push("Use:           uncounted, for any number of runs and users on this machine".to_owned());
+    }
     // A name must not start a line of its own, nor look like the start or the end of a block.
     let harmless = lines.iter().map(|line| line.replace(char::is_control, " ").replace("LICRAFT", "Licraft"));
     Vec::from_iter(harmless).join("\n")

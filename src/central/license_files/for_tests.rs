@@ -61,7 +61,7 @@ pub fn test_licenses(counts: &[(String, u64)], attributes: &Attributes, now: Mil
         let licenses: Vec<_> = licenses.collect();
         let claims =
             Claims { customer: CUSTOMER, machine: crypto::machine_code::ANY, issued: now, licenses: &licenses };
-        document(&keys, VENDOR, Some("only for products that trust test-root.pem"), &claims)
+        document(&keys, VENDOR, Some("only for products that trust test-root.pem"), false, &claims)
     };
     let perpetual = Span { quantity: 0, start: days_ago(400), end: None, grace_until: None, trial: false };
     let far_end = Some(today.plus(CENTURY_DAYS * Millis::DAY));

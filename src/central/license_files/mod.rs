@@ -7,12 +7,12 @@ mod for_tests;
 pub use for_tests::{TestLicenses, is_test_root, test_licenses};
 
 use crate::caller::Caller;
-use crate::refusal::{Result, invalid, refused};
-use crate::sales::{StoredBook, book_of, find_order, subscription_book, unknown_order};
+use crate::refusal::{CentralError, Result, invalid, refused};
+use crate::sales::{StoredBook, book_of, find_order, subscription_book};
 use crate::store::{CentralEvent, Change, Snapshot, VirtualAccount, key};
 use document::{Claims, document};
 use documents::RefusalReason;
-use orders::{FileAction, FileChange, FileRow, IssueFile, OrderRecord, ReplaceFile};
+use orders::{FileAction, FileChange, FileItem, FileRow, IssueFile, OrderRecord, ReplaceFile};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -34,6 +34,8 @@ pub struct FileReply {
     /// A line for people.
     pub done: String,
     pub warnings: Vec<String>,
+    /// What the customer's server loses to this file at its next synchronization.
+    pub taken_from_server: Vec<FileItem>,
 }
 
 /// A typed machine code in its usual spelling.
@@ -65,6 +67,21 @@ fn file_name(subscription: &str, machine: &str) -> String {
     format!("{name:.MAX_NAME$}-{machine}.lic")
 }
 
+fn unknown_subscription(name: &str) -> CentralError {
+    let message = format!("no subscription has the ID {name:?}; see `licraft central subscription list`");
+    refused(RefusalReason::NotFound, message)
+}
+
+/// The order that the ID of a subscription names.
+fn named_order(snapshot: &Snapshot, subscription: &str) -> Result<OrderRecord> {
+    find_order(snapshot, subscription).map_err(|error| match error {
+        CentralError::Refused(refusal) if refusal.reason == RefusalReason::NotFound => {
+            unknown_subscription(subscription)
+        }
+        other => other,
+    })
+}
+
 pub fn change_file(
     snapshot: &Snapshot,
     subscription: &str,
@@ -79,14 +96,30 @@ pub fn change_file(
         }
         FileAction::Withdraw(machine) => FileAction::Withdraw(checked_code(&machine)?),
     };
-    let (before, first) = subscription_book(snapshot, subscription)?;
+    let (before, first) = subscription_book(snapshot, &named_order(snapshot, subscription)?.id())?;
     let mut book = before.clone();
     let has_server = book.account.bound.is_some();
-    let FileChange { index, what, warnings } = book.change_file(first, &action, has_server, &change.context())?;
-    book.save(&before, change)?;
-
+    let FileChange { index, what, warnings, taken_from_server, is_repeat } =
+        book.change_file(first, &action, has_server, &change.context())?;
     let order = &book.orders()[first];
     let file = &order.files[index];
+    let row = book.files_of(first, change.now).swap_remove(index);
+    let mut reply = Box::new(FileReply {
+        file_name: file_name(&row.subscription, &row.machine),
+        file: row,
+        content: None,
+        done: format!("Subscription {}: {what}.", order.name()),
+        warnings,
+        taken_from_server,
+    });
+    if is_repeat {
+        if file.is_held() && !is_preview {
+            reply.content = snapshot.get(&content_key(order, &file.machine))?;
+        }
+        return Ok(reply);
+    }
+
+    book.save(&before, change)?;
     let (audit_action, event_kind) = match &action {
         FileAction::Issue(_) => ("license-file-issue", "license-file-issued"),
         FileAction::Replace(..) => ("license-file-replace", "license-file-replaced"),
@@ -95,7 +128,6 @@ pub fn change_file(
     if let FileAction::Replace(old, _) | FileAction::Withdraw(old) = &action {
         change.batch.remove(&content_key(order, old));
     }
-    let mut content = None;
     // No record would count the file of a preview.
     if file.is_held() && !is_preview {
         let claims = Claims {
@@ -104,34 +136,32 @@ pub fn change_file(
             issued: file.issued,
             licenses: &file.licenses,
         };
-        let text = document(snapshot.signing_keys(), &snapshot.meta()?.name, file.label.as_deref(), &claims)?;
+        let text = document(
+            snapshot.signing_keys(),
+            &snapshot.meta()?.name,
+            file.label.as_deref(),
+            file.is_uncounted,
+            &claims,
+        )?;
         change.batch.put(&content_key(order, &file.machine), &text);
         change.batch.put(ANY_ISSUED, &());
-        content = Some(text);
+        reply.content = Some(text);
     }
-    let done = format!("Subscription {}: {what}.", order.name());
-    change.audit(audit_action, &format!("{}: {done}", book.customer()));
+    change.audit(audit_action, &format!("{}: {}", book.customer(), reply.done));
     change.announce(CentralEvent {
-        message: done.clone(),
+        message: reply.done.clone(),
         order: Some(order.id()),
         reference: order.reference.clone(),
         ..CentralEvent::about(event_kind, &order.smart_account, Some(&order.virtual_account))
     });
-    let row = book.files_of(first, change.now).swap_remove(index);
-    Ok(Box::new(FileReply {
-        file_name: file_name(&row.subscription, &row.machine),
-        file: row,
-        content,
-        done,
-        warnings,
-    }))
+    Ok(reply)
 }
 
 /// The book of a subscription that the caller may see, and the index of its first order.
 pub fn visible_subscription(snapshot: &Snapshot, caller: &Caller, name: &str) -> Result<(StoredBook, usize)> {
-    let owner = find_order(snapshot, name)?.smart_account_id;
+    let owner = named_order(snapshot, name)?.smart_account_id;
     if snapshot.own_account(caller)?.is_some_and(|own| own.id != owner) {
-        return Err(unknown_order(name));
+        return Err(unknown_subscription(name));
     }
     subscription_book(snapshot, name)
 }

@@ -93,7 +93,8 @@ pub use catalog::{
 };
 pub use day::Day;
 pub use files::{
-    FileAction, FileChange, FileItem, FileLicense, FileRow, FileState, IssueFile, LicenseFile, ReplaceFile,
+    FileAction, FileChange, FileItem, FileLicense, FileProposal, FileRow, FileState, IssueFile, LicenseFile,
+    ReplaceFile,
 };
 pub use fingerprint::fingerprint;
 pub use holdings::{ROOM, Span, Unrenewed, to_json};

@@ -203,7 +203,9 @@ fn next_step(of: &Customer) -> Option<Cell> {
     }
     let step = |text: &str, path| link(text, href(path, [("smart", &*of.name), ("va", name_of(only))]));
     let steps = [step("Create an invitation", "/accounts/new"), step("host it on your cluster", hosting::CUSTOMER)];
-    Some(Cell::from("This customer has no server yet.").and(Cell::joined(steps, ", or ")).class("line"))
+    let server = Cell::from("This customer has no server yet.").and(Cell::joined(steps, ", or "));
+    let file = Cell::from("For a single machine, choose Issue license file in the actions of a subscription instead.");
+    Some(Cell::joined([server, file], ". ").class("line"))
 }
 
 pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {

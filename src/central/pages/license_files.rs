@@ -1,26 +1,27 @@
 //! The license files of a subscription. A form leads to the page of its file, so Back and reload issue nothing.
 
+use super::accounts::customer;
 use super::{Answer, App, Viewer, entered, orders, subscription_list, unexpected};
 use crate::api::{Reply, Request};
-use crate::license_files::{issued_file, machine_code, visible_subscription};
-use ::orders::{FileAction, FileItem, FileRow, FileState, IssueFile, ReplaceFile};
+use crate::license_files::{FileReply, issued_file, list_files, machine_code, visible_subscription};
+use ::orders::{FileAction, FileItem, FileProposal, FileRow, FileState, IssueFile, ReplaceFile};
 use axum::extract::State;
-use axum::http::{StatusCode, Uri};
+use axum::http::Uri;
 use axum::response::Response;
 use axum::{Extension, Router};
 use net::Problem;
 use std::sync::Arc;
 use web::cell::{Cell, link, prose};
 use web::cells;
-use web::fields::{Entered, Field, Fields, field};
+use web::fields::{Entered, Field, Fields, field, hidden};
 use web::form::{Form, query};
-use web::list::href;
+use web::list::{Asked, href};
 use web::routing::{get, post};
 use web::shell::Shell;
-use web::table::{Column, Row, Verb, column, sentences};
-use web::view::{Badge, Time, Tone, download, number, problem, see_other};
+use web::table::{Column, Row, Table, Verb, column, sentences};
+use web::view::{Badge, Time, Tone, download, number, see_other};
 
-const SHOW: &str = "/license-files";
+pub const PATH: &str = "/license-files";
 const DOWNLOAD: &str = "/license-files/download";
 const ISSUE: &str = "/license-files/issue";
 const REPLACE: &str = "/license-files/replace";
@@ -37,7 +38,7 @@ pub const COLUMNS: &[Column] = &[
 
 pub fn routes() -> Router<Arc<App>> {
     Router::new()
-        .route(SHOW, get(show))
+        .route(PATH, get(show))
         .route(DOWNLOAD, get(save))
         .route(ISSUE, get(show_issue).merge(post(issue)))
         .route(REPLACE, get(show_replace).merge(post(replace)))
@@ -72,24 +73,32 @@ fn works_until(file: &FileRow) -> String {
     file.works_until.map_or_else(|| "for ever".to_owned(), String::from)
 }
 
+fn status(file: &FileRow) -> Cell {
+    let successor = file.replaced_by.as_ref().map(|machine| Cell::from("by").and(Cell::from(machine).class("whole")));
+    Cell::from(badge(file.state)).below(successor)
+}
+
 fn verbs(file: &FileRow) -> Vec<Verb> {
     if !file.state.is_held() {
         return Vec::new();
     }
-    let all = [("Download", DOWNLOAD), ("Issue again", ISSUE), ("Replace machine", REPLACE), ("Withdraw", WITHDRAW)];
+    let mut all =
+        [("Download", DOWNLOAD), ("Issue again", ISSUE), ("Replace machine", REPLACE), ("Withdraw", WITHDRAW)];
+    // The first one is the primary action, and the download has what was issued last.
+    if file.state != FileState::Current {
+        all.swap(0, 1);
+    }
     all.map(|(text, path)| Verb::link(text, about(path, file))).into()
 }
 
 pub fn row(file: &FileRow) -> Row {
-    let machine = if file.state.is_held() { link(&file.machine, about(SHOW, file)) } else { Cell::from(&file.machine) };
-    let successor = file.replaced_by.as_ref().map(|machine| format!("by {machine}"));
     let cells = cells![
-        machine.below(file.label.as_ref()),
+        link(&file.machine, about(PATH, file)).class("whole").below(file.label.as_ref()),
         link(&file.subscription, orders::page_of(&file.subscription)),
         licenses(file),
         Time(file.issued),
-        works_until(file),
-        Cell::from(badge(file.state)).below(successor)
+        Cell::from(works_until(file)).class("whole"),
+        status(file)
     ];
     Row::new(cells, verbs(file))
 }
@@ -97,11 +106,12 @@ pub fn row(file: &FileRow) -> Row {
 /// The subscription that a URL names.
 struct Subject {
     name: String,
-    /// Its licenses, with the counts that the form proposes.
-    counts: Vec<(String, u64)>,
+    licenses: Vec<FileProposal>,
     has_server: bool,
     /// The file of the machine that the URL names.
     file: Option<FileRow>,
+    /// Or else the last one that was replaced or withdrawn.
+    retired: Option<FileRow>,
     /// Says until when that file works.
     irrevocable: String,
 }
@@ -113,24 +123,33 @@ impl Subject {
         app.read(viewer, move |snapshot, caller| {
             let (book, first) = visible_subscription(snapshot, caller, &name)?;
             let order = &book.orders()[first];
-            let index = order.files.iter().position(|file| file.is_held() && Some(&file.machine) == machine.as_ref());
+            let own = order.files.iter().enumerate().filter(|(_, file)| Some(&file.machine) == machine.as_ref());
+            let last = own.max_by_key(|(_, file)| (file.is_held(), file.retired));
+            let held = last.filter(|(_, file)| file.is_held()).map(|(index, _)| index);
+            let row = last.map(|(index, _)| book.files_of(first, snapshot.now).swap_remove(index));
+            let (file, retired) = if held.is_some() { (row, None) } else { (None, row) };
             Ok(Self {
                 name: order.name(),
-                counts: book.file_proposal(first, index, snapshot.now),
+                licenses: book.file_proposal(first, held, snapshot.now),
                 has_server: book.account.bound.is_some(),
-                file: index.map(|index| book.files_of(first, snapshot.now).swap_remove(index)),
-                irrevocable: index
-                    .map(|index| order.files[index].irrevocable_in_words(snapshot.now))
-                    .unwrap_or_default(),
+                file,
+                retired,
+                irrevocable: last.map(|(_, file)| file.irrevocable_in_words(snapshot.now)).unwrap_or_default(),
             })
         })
         .await
     }
 
+    /// Without a file, the error leads to the page that says what became of it.
     fn required_file(&self) -> Result<&FileRow, Response> {
-        let why =
-            "This machine has no license file, or it was replaced or withdrawn. The subscription lists its files.";
-        self.file.as_ref().ok_or_else(|| problem(StatusCode::NOT_FOUND, "License file not found", why))
+        self.file.as_ref().ok_or_else(|| match &self.retired {
+            Some(retired) => see_other(&about(PATH, retired)),
+            None => see_other(&orders::page_of(&self.name)),
+        })
+    }
+
+    fn request(&self, action: FileAction, dry_run: bool) -> Request {
+        Request::ChangeLicenseFile { subscription: self.name.clone(), action, dry_run }
     }
 
     fn shell(&self, viewer: &Viewer, title: &str) -> Shell {
@@ -144,13 +163,47 @@ impl Subject {
     }
 }
 
+/// All files that the viewer sees.
+async fn list(app: &App, viewer: &Viewer, uri: &Uri) -> Answer {
+    let files = app.read(viewer, |snapshot, caller| list_files(snapshot, caller, None, None)).await?;
+    let mut columns = COLUMNS.to_vec();
+    columns.insert(1, column("Customer"));
+    let rows = files.iter().map(|file| {
+        let mut with_customer = row(file);
+        with_customer.cells.insert(1, customer(&file.smart_account, &file.smart_account));
+        with_customer
+    });
+    let table = Table::of(&Asked::read(uri), &columns, rows).search("Machine code, label or customer");
+    let mut shell = viewer.shell(subscription_list::PATH, "License files");
+    shell.crumb = link("Subscriptions", subscription_list::PATH);
+    Ok(shell.table(table.empty("No license files yet.").counting_all()).page())
+}
+
 async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Answer {
+    if query(&uri, "subscription").is_empty() {
+        return list(&app, &viewer, &uri).await;
+    }
     let subject = Subject::of(&app, &viewer, &uri).await?;
-    let file = subject.required_file()?;
-    let warning = match file.state {
-        FileState::Outdated => Some("The subscription has changed since this file was issued, so it needs a new one."),
-        FileState::NotCovered => Some("This file gives more than the subscription still has. It cannot be revoked."),
-        FileState::Current | FileState::Expired | FileState::Replaced | FileState::Withdrawn => None,
+    let file = match &subject.retired {
+        Some(retired) => retired,
+        None => subject.required_file()?,
+    };
+    let (lead, warning) = match file.state {
+        FileState::Current => {
+            ("Download the file, and send it to the customer. Its first lines say where to save it.", None)
+        }
+        FileState::Outdated => (
+            "Issue the file again, and send the new one to the customer.",
+            Some("The subscription has changed since this file was issued. The download still has the old terms."),
+        ),
+        FileState::NotCovered => (
+            "Issue the file again with what the subscription has now, or withdraw it.",
+            Some("This file gives more than the subscription still has. It cannot be revoked."),
+        ),
+        FileState::Expired => ("This file has expired. Renew the subscription, and then issue the file again.", None),
+        FileState::Replaced | FileState::Withdrawn => {
+            ("This file no longer counts against the subscription.", Some(subject.irrevocable.as_str()))
+        }
     };
     let facts = [
         ("Customer", Cell::from(&file.smart_account)),
@@ -158,11 +211,11 @@ async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>,
         ("Licenses", licenses(file)),
         ("Issued", Cell::from(Time(file.issued))),
         ("Works until", Cell::from(works_until(file))),
-        ("Status", Cell::from(badge(file.state))),
+        ("Status", status(file)),
     ];
     let shell = subject.shell(&viewer, "License file");
     Ok(shell
-        .lead("Download the file, and send it to the customer. Its first lines say where to save it.")
+        .lead(lead)
         .verbs(verbs(file))
         .part(warning.map(|text| prose(text).class("warning line")))
         .facts(facts)
@@ -178,9 +231,8 @@ async fn save(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>,
 
 /// Carries out `action`, and leads to its result.
 async fn send(app: &App, viewer: &Viewer, subject: &Subject, action: FileAction) -> Result<Response, Problem> {
-    let request = Request::ChangeLicenseFile { subscription: subject.name.clone(), action, dry_run: false };
-    Ok(match app.shared.request(viewer.caller(), request).await? {
-        Reply::LicenseFile(reply) if reply.file.state.is_held() => see_other(&about(SHOW, &reply.file)),
+    Ok(match app.shared.request(viewer.caller(), subject.request(action, false)).await? {
+        Reply::LicenseFile(reply) if reply.file.state.is_held() => see_other(&about(PATH, &reply.file)),
         Reply::LicenseFile(_) => see_other(&orders::page_of(&subject.name)),
         _ => unexpected(),
     })
@@ -209,10 +261,12 @@ fn issue_form(viewer: &Viewer, subject: &Subject, entered: Entered) -> Response 
     let file = subject.file.as_ref();
     let mut fields =
         vec![machine_field("Machine code").value(file.map_or("", |file| file.machine.as_str())), label_field(file)];
-    for (tag, count) in &subject.counts {
-        fields.push(field(count_field(tag), format!("Count of {tag}")).number(0, license::MAX_COUNT, "").value(count));
+    for FileProposal { tag, count, left, .. } in &subject.licenses {
+        let input = field(count_field(tag), format!("Count of {tag}")).number(0, license::MAX_COUNT, "");
+        fields.push(input.value(count).hint(format!("The subscription has {} left for this file.", number(*left))));
     }
-    fields.push(
+    if subject.licenses.iter().any(|license| license.needs_uncounted) {
+        fields.push(
         field("uncounted", "Uncounted on this machine")
             .kind("checkbox")
             .value(if file.is_some_and(|file| file.uncounted) { "yes" } else { "" })
@@ -220,6 +274,7 @@ fn issue_form(viewer: &Viewer, subject: &Subject, entered: Entered) -> Response 
                 "Needed for floating and named licenses. A file cannot count runs or users, so it allows any number.",
             ),
     );
+    }
     let mut form = Fields::new("", "", "Issue", fields).says(
         "With a license file, one machine needs no server. The file counts against the subscription, and \
          cannot be revoked.",
@@ -234,9 +289,9 @@ async fn show_issue(State(app): State<Arc<App>>, Extension(viewer): Extension<Vi
     Ok(issue_form(&viewer, &Subject::of(&app, &viewer, &uri).await?, Entered::default()))
 }
 
-fn entered_items(form: &Form, licenses: &[(String, u64)]) -> Result<Vec<FileItem>, Problem> {
+fn entered_items(form: &Form, licenses: &[FileProposal]) -> Result<Vec<FileItem>, Problem> {
     let mut items = Vec::new();
-    for (tag, _) in licenses {
+    for FileProposal { tag, .. } in licenses {
         let text = form.text(&count_field(tag));
         let count = if text.is_empty() { Ok(0) } else { text.parse::<u64>() };
         let quantity = count.map_err(|_| Problem::invalid(format!("the count of {tag} is not a whole number")))?;
@@ -249,17 +304,49 @@ fn entered_items(form: &Form, licenses: &[(String, u64)]) -> Result<Vec<FileItem
     Ok(items)
 }
 
+/// Repeats what was entered, for the user to confirm.
+fn confirmation(viewer: &Viewer, subject: &Subject, form: &Form, preview: &FileReply) -> Response {
+    let counts = subject.licenses.iter().map(|license| count_field(&license.tag));
+    let names = ["machine", "label", "uncounted"].map(String::from).into_iter().chain(counts);
+    let kept = names.map(|name| field(name.as_str(), "").kind("hidden").value(form.text(&name)));
+    let mut page = Fields::new("", "", "Issue", kept.chain([hidden("confirmed", "yes")]));
+    for warning in &preview.warnings {
+        page = page.says(warning);
+    }
+    let machine = &preview.file.machine;
+    let page = page.says(&format!("Nothing has been changed yet. The file for {machine} cannot be revoked."));
+    subject.form_page(viewer, "Take licenses from the server?", page, Entered::default())
+}
+
+/// Issues the file, or first asks if the customer's server would lose licenses.
+async fn try_issue(app: &App, viewer: &Viewer, subject: &Subject, form: &Form) -> Result<Response, Problem> {
+    let action = FileAction::Issue(IssueFile {
+        machine: form.text("machine"),
+        label: entered_label(form),
+        items: entered_items(form, &subject.licenses)?,
+        uncounted: form.text("uncounted") == "yes",
+    });
+    if subject.has_server && form.text("confirmed") != "yes" {
+        let reply = app.shared.request(viewer.caller(), subject.request(action.clone(), true)).await?;
+        let Reply::LicenseFile(preview) = reply else { return Ok(unexpected()) };
+        if !preview.taken_from_server.is_empty() {
+            return Ok(confirmation(viewer, subject, form, &preview));
+        }
+    }
+    send(app, viewer, subject, action).await
+}
+
 async fn issue(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewer>, uri: Uri, form: Form) -> Answer {
     let subject = Subject::of(&app, &viewer, &uri).await?;
-    let sent = match entered_items(&form, &subject.counts) {
-        Ok(items) => {
-            let uncounted = form.text("uncounted") == "yes";
-            let file = IssueFile { machine: form.text("machine"), label: entered_label(&form), items, uncounted };
-            send(&app, &viewer, &subject, FileAction::Issue(file)).await
+    let sent = try_issue(&app, &viewer, &subject, &form).await;
+    Ok(sent.unwrap_or_else(|mut problem| {
+        // The refusal names an option of the command line.
+        if problem.field == "uncounted" {
+            "Select this to put a floating or named license into the file, or set its count to 0"
+                .clone_into(&mut problem.detail);
         }
-        Err(problem) => Err(problem),
-    };
-    Ok(sent.unwrap_or_else(|problem| issue_form(&viewer, &subject, entered(form, problem))))
+        issue_form(&viewer, &subject, entered(form, problem))
+    }))
 }
 
 fn replace_form(viewer: &Viewer, subject: &Subject, entered: Entered) -> Answer {

@@ -150,9 +150,8 @@ pub async fn one(State(app): State<Arc<App>>, Extension(viewer): Extension<Viewe
         let id = first.id.clone();
         files = app.read(&viewer, move |snapshot, caller| list_files(snapshot, caller, Some(&id), None)).await?;
     }
-    let has_files = files.iter().any(|file| file.state.is_held());
     let invited = match first.virtual_account_id {
-        Some(account) if may_edit && !has_files => {
+        Some(account) if may_edit => {
             let id = first.id.clone();
             app.read(&viewer, move |snapshot, _| invitation_of_sale(snapshot, account, &id)).await?
         }

@@ -96,6 +96,11 @@ pub async fn show(State(app): State<Arc<App>>, Extension(viewer): Extension<View
     let statuses = LineStatus::ALL.map(|status| (status.name(), orders::status_name(status)));
     let statuses = statuses.into_iter().chain([(TRIAL, "Trial")]);
     let table = table.search("Subscription, customer or license").choice("show", "Any status", statuses);
-    let new = [Verb::link("New subscription", subscription_state::PATH)];
-    Ok(viewer.shell(PATH, "Subscriptions").verbs(new).table(table.empty("No subscriptions yet.").counting_all()).page())
+    let verbs =
+        [Verb::link("New subscription", subscription_state::PATH), Verb::link("License files", license_files::PATH)];
+    Ok(viewer
+        .shell(PATH, "Subscriptions")
+        .verbs(verbs)
+        .table(table.empty("No subscriptions yet.").counting_all())
+        .page())
 }

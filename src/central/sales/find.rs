@@ -9,7 +9,7 @@ use documents::RefusalReason;
 use license::Millis;
 use orders::{FindOrders, OrderRecord, OrderReply, OrderRow};
 
-pub fn unknown_order(name: &str) -> CentralError {
+fn unknown_order(name: &str) -> CentralError {
     let message = format!("no order has the id or reference {name:?}; see `licraft central order book`");
     refused(RefusalReason::NotFound, message)
 }

@@ -29,7 +29,7 @@ pub use entitle::{entitle, set_policy};
 pub use expiry::{announce_ends, due_ends};
 pub use find::{
     Scope, book_with, find_order, find_subscription, list_order_lines, numbered_order, order_book, order_reply,
-    show_order, show_subscription, subscription_book, unknown_order,
+    show_order, show_subscription, subscription_book,
 };
 pub use migrate::{found_catalog, identify_changes, state_what_orders_implied, turn_terms_into_orders};
 pub use references::{Reference, find_reference, reserve_reference, similar_reference};

@@ -3,12 +3,12 @@
 use super::{Site, add_code};
 use crate::public_url::{public_url, vendor_string};
 use crate::refusal::Result;
-use crate::sales::book_of;
+use crate::sales::{book_of, find_order};
 use crate::settings::load_sealer;
 use crate::store::{Change, FirstSale, Index, Registration, RegistrationStatus, Snapshot, VirtualAccount};
 use documents::Invitation;
 use license::Millis;
-use orders::OrderReply;
+use orders::{LicenseFile, OrderReply};
 use pki::registration::RegistrationCode;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -118,6 +118,10 @@ pub fn invitation_of_sale(snapshot: &Snapshot, virtual_account_id: u64, order: &
     }
     for registration in open_registrations(snapshot, &account.smart_account, &account.name)? {
         if let Some(sale) = registration.sale.as_ref().filter(|sale| sale.order == order) {
+            // This customer has chosen license files, and may never run a server.
+            if find_order(snapshot, order)?.files.iter().any(LicenseFile::is_held) {
+                return Ok(None);
+            }
             let code = load_sealer(snapshot)?.open(FirstSale::CONTEXT, &sale.code)?;
             let code = RegistrationCode::parse(&String::from_utf8_lossy(&code))?;
             return Invited::new(snapshot, code, &registration).map(Some);

@@ -186,7 +186,7 @@ async fn a_file_stays_with_its_site_through_a_rename_and_a_move() {
     assert_eq!(coverage(file["content"].as_str().unwrap(), PC).sources[0].block.customer, "Buyer");
 
     let former = Caller { smart_account: Some("Old".into()), ..operator() };
-    refuses(shop.ask_as(&former, json!({"license-files": {"subscription": "S"}})), "no order");
+    refuses(shop.ask_as(&former, json!({"license-files": {"subscription": "S"}})), "no subscription");
     assert_eq!(shop.ask_as(&former, json!({"license-files": {}})).unwrap(), json!([]));
 }
 
@@ -213,7 +213,7 @@ async fn a_file_has_the_rules_of_its_own_subscription_and_no_counting() {
     for typo in ["any", "B028-6D58-B9E5-B52B-CF9D", ""] {
         refuses(only("X", false, typo), "is no machine code");
     }
-    only("SEAT", true, LAPTOP).unwrap();
+    assert!(only("SEAT", true, LAPTOP).unwrap()["content"].as_str().unwrap().contains("uncounted"));
     assert_eq!(gives(issue(&shop, LAPTOP).unwrap()["content"].as_str().unwrap(), LAPTOP, "SEAT", shop.now()), 1);
 
     let file = only("X", false, PC).unwrap();
@@ -268,10 +268,16 @@ async fn two_commands_lead_to_a_file() {
     }
     let replace = format!("license-file replace S/1 --machine {PC} --new-machine {LAPTOP} --out {out}");
     assert_eq!(fails(&replace), 2);
-    assert_eq!(works(json_of(&central, &format!("{replace} --yes")), LAPTOP), 1);
+    for _ in 0..2 {
+        assert_eq!(works(json_of(&central, &format!("{replace} --yes")), LAPTOP), 1);
+    }
+    let renewal = "subscription set S/1 --item BASE=1 --perpetual";
+    assert!(!run(&central, renewal).contains("licraft connect"));
     let withdraw = format!("license-file withdraw S/1 --machine {LAPTOP}");
     assert_eq!(fails(&withdraw), 2);
-    assert!(run(&central, &format!("{withdraw} --yes")).contains("for ever"));
+    for _ in 0..2 {
+        assert!(run(&central, &format!("{withdraw} --yes")).contains("for ever"));
+    }
     let listed = json_of(&central, "license-file list --customer Acme");
     assert_eq!([&listed[0]["state"], &listed[0]["label"], &listed[1]["replacedBy"]], ["withdrawn", "Lab", LAPTOP]);
 }
@@ -306,7 +312,8 @@ async fn the_page_of_a_file_offers_the_same_download_again() {
     }
     let count = format!("count-{}", hex::encode("BASE"));
     let form = "/license-files/issue?subscription=S";
-    assert!(ann.get(form).await.text.contains(&count));
+    let empty = ann.get(form).await.text;
+    assert!(empty.contains(&count) && !empty.contains("Uncounted"));
     assert_eq!(ann.post(form, &[("machine", "B028"), (count.as_str(), "1")]).await.status, 422);
     let shown = ann.post(form, &[("machine", PC), (count.as_str(), "1")]).await.location.unwrap();
     ann.get(&shown).await.says("Current");
@@ -318,17 +325,97 @@ async fn the_page_of_a_file_offers_the_same_download_again() {
     let customer = ann.get("/customer?name=Acme").await.text;
     assert!(customer.contains(PC) && !customer.contains("no server yet") && !customer.contains("No server"));
 
+    let offers_download_first =
+        |page: &str| page.find(">Download</a>").unwrap() < page.find(">Issue again</a>").unwrap();
+    assert!(offers_download_first(&ann.get(&shown).await.text));
+    run(&central, "subscription set S --item BASE=1 --paid-until 2081-12-31");
+    assert!(!offers_download_first(&ann.get(&shown).await.text));
+    for (search, is_found) in [("B9E5", true), ("F974", false)] {
+        assert_eq!(ann.get(&format!("/license-files?q={search}")).await.text.contains(PC), is_found);
+    }
+
     run(&central, "subscription set T --customer Other --item BASE=1 --perpetual");
     let mut stranger = signed_in(&central, &["bob", "--smart-account", "Other"]).await;
     assert_eq!(stranger.get(&about("download", PC)).await.status, 404);
+    assert!(!stranger.get("/license-files").await.text.contains(PC));
     assert_eq!(stranger.post(&about("withdraw", PC), &[]).await.status, 403);
 
     ann.get(&about("replace", PC)).await.says("cannot be revoked");
     assert_eq!(ann.post(&about("replace", PC), &[("machine", LAPTOP)]).await.status, 303);
     assert_eq!(ann.get(&about("download", PC)).await.status, 404);
-    ann.get(&about("withdraw", LAPTOP)).await.says("until 2081-03-31");
+    ann.get(&about("withdraw", LAPTOP)).await.says("until 2082-03-31");
     let back = ann.post(&about("withdraw", LAPTOP), &[]).await.location.unwrap();
     ann.get(&back).await.says("Withdrawn");
+    ann.get(&shown).await.says("Replaced");
+    let retired = ann.get(&about("withdraw", LAPTOP)).await.location.unwrap();
+    ann.get(&retired).await.says("Withdrawn");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_file_takes_licenses_from_a_server_only_after_a_confirmation() {
+    let scene = Scene::new().await;
+    let central = &scene.central;
+    run(central, "subscription set S --customer Example --item BASE=2 --perpetual");
+    let files = || json_of(central, "license-file list").as_array().unwrap().len();
+    let command = format!("license-file issue S --machine {PC} --out {}", central.dir.path().display());
+    assert_eq!((central_cli(&central.home(), &command.split(' ').collect::<Vec<_>>()).0, files()), (2, 0));
+    run(central, &format!("{command} --yes"));
+    // Issuing it again takes nothing more.
+    run(central, &command);
+
+    let mut ann = signed_in(central, &["ann"]).await;
+    let count = format!("count-{}", hex::encode("BASE"));
+    let form = "/license-files/issue?subscription=S";
+    let asked = ann.post(form, &[("machine", LAPTOP), (count.as_str(), "1")]).await;
+    assert!(asked.text.contains(LAPTOP) && asked.text.contains(&count));
+    assert_eq!(files(), 1);
+    let issued = ann.post(form, &[("machine", LAPTOP), (count.as_str(), "1"), ("confirmed", "yes")]).await;
+    assert_eq!((issued.status, files()), (303, 2));
+}
+
+#[tokio::test]
+async fn a_repeated_replacement_or_withdrawal_has_the_same_result() {
+    let shop = Shop::new();
+    sell(&shop, 1, paid("2030-12-31"));
+    issue(&shop, PC).unwrap();
+    let repeats = |action: Value, day: &str| {
+        let first = act(&shop, action.clone()).unwrap();
+        shop.go_to(day);
+        assert_eq!(act(&shop, action).unwrap(), first);
+    };
+    repeats(json!({"replace": [PC, {"machine": LAPTOP}]}), "2030-01-11");
+    refuses(act(&shop, json!({"replace": [PC, {"machine": THIRD}]})), "no license file");
+    refuses(act(&shop, json!({"withdraw": PC})), "no license file");
+    repeats(json!({"withdraw": LAPTOP}), "2030-01-12");
+    assert_eq!(states(&shop), json!(["withdrawn", "replaced"]));
+    assert_eq!(["replaced", "withdrawn"].map(|kind| shop.events(&format!("license-file-{kind}")).len()), [1, 1]);
+}
+
+#[tokio::test]
+async fn a_restored_central_knows_what_files_hold() {
+    let mut shop = Shop::new();
+    sell(&shop, 1, paid("2030-12-31"));
+    issue(&shop, PC).unwrap();
+    let restored = shop.dir.path().join("restored");
+    central::internals::unpack(central::take_backup(&shop.service, &operator(), "a test").unwrap(), &restored).unwrap();
+    shop.service = Service::open(&restored, shop.ledger.clock()).unwrap();
+    assert_eq!((states(&shop), shop.customer()["in_files"].take()), (json!(["current"]), json!({"X": 1})));
+    refuses(issue(&shop, LAPTOP), "has 0 left");
+}
+
+#[tokio::test]
+async fn deleting_an_account_is_refused_or_says_that_its_files_still_work() {
+    let shop = Shop::new();
+    sell(&shop, 1, paid("2030-12-31"));
+    issue(&shop, PC).unwrap();
+    let delete = || shop.ask(json!({"delete-virtual-account": of_customer(json!({}))}));
+    refuses(delete(), "still has purchased licenses");
+    refuses(shop.ask(json!({"delete-account": {"smart_account": "Example"}})), "delete them first");
+
+    shop.go_to("2030-02-01");
+    sell(&shop, 1, json!({"status": "cancelled", "paid_until": "2030-12-31"}));
+    shop.go_to("2030-02-02");
+    assert!(delete().unwrap().to_string().contains("cannot be revoked"));
 }
 
 #[test]

@@ -28,8 +28,8 @@ fn random_action(random: &mut StdRng) -> FileAction {
 fn change(book: &Book, first: usize, action: &FileAction, has_server: bool, now: Millis) -> Option<(Book, usize)> {
     let mut next = book.clone();
     let context = Context { now, actor: "vendor", last_order_number: &mut 0 };
-    let index = next.change_file(first, action, has_server, &context).ok()?.index;
-    Some((next, index))
+    let change = next.change_file(first, action, has_server, &context).ok()?;
+    (!change.is_repeat).then_some((next, change.index))
 }
 
 fn held(order: &OrderRecord) -> impl Iterator<Item = &LicenseFile> {

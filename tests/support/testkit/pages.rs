@@ -133,6 +133,8 @@ pub const CENTRAL: &[Page] = &[
     page("central-servers", "/servers"),
     page("central-orders", "/orders"),
     page("central-order", "/orders/show?order=ord_1"),
+    page("central-license-files", "/license-files"),
+    page("central-issue-file", "/license-files/issue?subscription=ord_1"),
     page("central-search", "/search?q=example"),
     page("central-lapsed", "/renewals/lapsed"),
     page("central-rename", "/customer/rename?smart=Example+Corp"),

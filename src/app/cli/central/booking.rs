@@ -145,7 +145,14 @@ impl Sending {
             }
             Format::Table => {
                 put(&format!("{}\n", for_people(&reply.done)));
-                invited.iter().for_each(|invited| put(&format!("\n{}", invite::text(invited))));
+                if let Some(invited) = &invited {
+                    let subscription = input::shell::word(reply.order.reference.as_ref().unwrap_or(&reply.order.id));
+                    put(&format!(
+                        "\nFor a single machine without a server, run `licraft central license-file issue \
+                         {subscription} --machine CODE`.\n\n{}",
+                        invite::text(invited)
+                    ));
+                }
             }
             Format::Json | Format::Plain => show(format, reply, invited),
         }

@@ -33,7 +33,8 @@ enum Verb {
   licraft central license-file issue SUB-1 --machine B028-6D58-B9E5-B52B-CF9C --label \"Lab PC\"
   licraft central license-file issue SUB-1 --machine B028-6D58-B9E5-B52B-CF9C --item CORES=8
 
-If the machine already has a file of this subscription, it keeps its licenses and its label.")]
+If the machine already has a file of this subscription, it keeps its licenses and its label.
+If the customer's server would lose licenses to the file, the command asks first.")]
     Issue {
         #[command(flatten)]
         of: Target,
@@ -114,7 +115,8 @@ pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError>
     let preview = change(dir, &of.subscription, action.clone(), true).await?;
     // A file that cannot be written must take no licenses.
     let path = preview.file.state.is_held().then(|| destination(out, &preview.file_name)).transpose()?;
-    if let Some(question) = question {
+    let takes_from_server = !preview.taken_from_server.is_empty();
+    if let Some(question) = question.or(takes_from_server.then_some("The file cannot be revoked. Issue it?")) {
         of.yes.confirm(&format!("{}\n{question}", preview.warnings.join("\n")))?;
     }
     let reply = change(dir, &of.subscription, action, false).await?;
@@ -216,7 +218,8 @@ async fn list(
 }
 
 fn row(file: &FileRow) -> Row {
-    let licenses: Vec<_> = file.items.iter().map(|item| format!("{}={}", item.tag, item.quantity)).collect();
+    let mut licenses: Vec<_> = file.items.iter().map(|item| format!("{}={}", item.tag, item.quantity)).collect();
+    licenses.extend(file.uncounted.then(|| "(uncounted)".to_owned()));
     Row::new()
         .with("subscription", cell(file.subscription.as_str()))
         .with("customer", cell(file.smart_account.as_str()))

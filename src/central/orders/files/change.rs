@@ -63,6 +63,10 @@ pub struct FileChange {
     /// One line for the history.
     pub what: String,
     pub warnings: Vec<String>,
+    /// What the customer's server loses to the file.
+    pub taken_from_server: Vec<FileItem>,
+    /// The replacement or withdrawal was already done, so nothing has changed.
+    pub is_repeat: bool,
 }
 
 /// The files of one subscription while a request changes them.
@@ -72,6 +76,7 @@ struct Files<'a> {
     all: Vec<LicenseFile>,
     has_server: bool,
     warnings: Vec<String>,
+    taken_from_server: Counts,
 }
 
 impl Book {
@@ -91,18 +96,29 @@ impl Book {
             all: order.files.clone(),
             has_server,
             warnings: Vec::new(),
+            taken_from_server: Counts::new(),
         };
-        let (index, verb) = match action {
-            FileAction::Issue(request) => (files.issue(request)?, "issues a license file".to_owned()),
-            FileAction::Replace(old, new) => {
-                (files.replace(old, new)?, format!("replaces the license file of {old} with one"))
-            }
-            FileAction::Withdraw(machine) => (files.withdraw(machine)?, "withdraws the license file".to_owned()),
+        let repeated = files.repeat(action);
+        let index = match (repeated, action) {
+            (Some(index), _) => index,
+            (None, FileAction::Issue(request)) => files.issue(request)?,
+            (None, FileAction::Replace(old, new)) => files.replace(old, new)?,
+            (None, FileAction::Withdraw(machine)) => files.withdraw(machine)?,
+        };
+        let verb = match action {
+            FileAction::Issue(_) => "issues a license file".to_owned(),
+            FileAction::Replace(old, _) => format!("replaces the license file of {old} with one"),
+            FileAction::Withdraw(_) => "withdraws the license file".to_owned(),
         };
         let file = &files.all[index];
-        let what = format!("{verb} for {} with {}", file.name(), in_words(&file.counts));
-        self.set_files(first, files.all, what.clone(), context);
-        Ok(FileChange { index, what, warnings: files.warnings })
+        let uncounted = if file.is_uncounted { ", uncounted" } else { "" };
+        let what = format!("{verb} for {} with {}{uncounted}", file.name(), in_words(&file.counts));
+        let is_repeat = repeated.is_some();
+        if !is_repeat {
+            self.set_files(first, files.all, what.clone(), context);
+        }
+        let taken = files.taken_from_server.into_iter().map(|(tag, quantity)| FileItem { tag, quantity });
+        Ok(FileChange { index, what, warnings: files.warnings, taken_from_server: taken.collect(), is_repeat })
     }
 }
 
@@ -152,6 +168,25 @@ impl Files<'_> {
         })
     }
 
+    /// If `action` is the last thing that happened to its machine, returns the index of its result, with its warning.
+    fn repeat(&mut self, action: &FileAction) -> Option<usize> {
+        let (FileAction::Replace(machine, _) | FileAction::Withdraw(machine)) = action else { return None };
+        if self.position(machine).is_some() {
+            return None;
+        }
+        let former = self.all.iter().enumerate().filter(|(_, file)| file.machine == *machine);
+        let (own_index, retired) = former.max_by_key(|(_, file)| file.retired)?;
+        let index = match (action, &retired.replaced_by) {
+            (FileAction::Withdraw(_), None) => own_index,
+            (FileAction::Replace(_, new), Some(successor)) if *successor == new.machine => {
+                self.position(successor).filter(|index| new.label.is_none() || self.all[*index].label == new.label)?
+            }
+            _ => return None,
+        };
+        self.warnings.push(retired.irrevocable_in_words(self.supply.now));
+        Some(index)
+    }
+
     fn issue(&mut self, request: &IssueFile) -> Result<usize> {
         request.label.iter().try_for_each(|label| check_text("label", label))?;
         let now = self.supply.now;
@@ -181,8 +216,9 @@ impl Files<'_> {
             file.taken = now;
             file.is_taken_from_server |= self.has_server;
             if self.has_server {
-                let added = in_words(&added);
-                self.warnings.push(format!("The customer's server loses {added} at its next synchronization."));
+                let lost = in_words(&added);
+                self.warnings.push(format!("The customer's server loses {lost} at its next synchronization."));
+                self.taken_from_server = added;
             }
         }
         // A form always sends counts, so only others than the default are a choice.

@@ -14,7 +14,7 @@ mod status;
 mod supply;
 
 pub use change::{FileAction, FileChange, FileItem, IssueFile, ReplaceFile};
-pub use status::{FileRow, FileState};
+pub use status::{FileProposal, FileRow, FileState};
 
 use crate::holdings::Span;
 use license::{Millis, Policy};

@@ -1,7 +1,7 @@
 //! Whether a license file still matches its subscription.
 
-use super::supply::Supply;
-use super::{FileItem, FileLicense, LicenseFile, latest};
+use super::supply::{Obstacle, Supply};
+use super::{FileItem, FileLicense, LicenseFile, held, latest};
 use crate::book::Book;
 use crate::day::Day;
 use license::Millis;
@@ -44,6 +44,17 @@ pub struct FileRow {
     pub state: FileState,
     /// The code of the machine that has replaced this one.
     pub replaced_by: Option<String>,
+}
+
+/// One license of a subscription in the form for a file.
+pub struct FileProposal {
+    pub tag: String,
+    /// The default count.
+    pub count: u64,
+    /// How many no other file holds.
+    pub left: u64,
+    /// It is floating or named, so only an uncounted file can have it.
+    pub needs_uncounted: bool,
 }
 
 impl FileState {
@@ -143,15 +154,21 @@ impl Book {
         rows.collect()
     }
 
-    /// For a form: each license of the subscription with this first order, and its default count in the file with the
-    /// index `known`, or in a new one.
+    /// For a form: each license of the subscription with this first order, for the file with the index `known`, or for
+    /// a new one.
     #[must_use]
-    pub fn file_proposal(&self, first: usize, known: Option<usize>, now: Millis) -> Vec<(String, u64)> {
+    pub fn file_proposal(&self, first: usize, known: Option<usize>, now: Millis) -> Vec<FileProposal> {
         let delivered = self.for_delivery();
         let supply = Supply::of(&delivered, first, now);
         let files = &self.orders()[first].files;
         let counts = supply.default_counts(files, known, known.is_some_and(|index| files[index].is_uncounted));
-        supply.offers.keys().map(|tag| (tag.clone(), counts.get(tag).copied().unwrap_or(0))).collect()
+        let proposals = supply.offers.iter().map(|(tag, offer)| FileProposal {
+            tag: tag.clone(),
+            count: counts.get(tag).copied().unwrap_or(0),
+            left: offer.left(held(files, tag) - known.map_or(0, |index| files[index].count(tag)), now),
+            needs_uncounted: offer.obstacle(false) == Some(Obstacle::Counted),
+        });
+        proposals.collect()
     }
 
     /// Names the files that no longer match, of the subscriptions that have changed since `before`.
