@@ -152,7 +152,8 @@ pub fn customer_history(snapshot: &Snapshot, caller: &Caller, name: &str, now: M
 /// `None` if only quantities have changed: the orders tell that.
 fn new_rules(change: &Order) -> Option<String> {
     let (before, after) = change.before.as_ref().zip(change.after.as_ref())?;
-    let changed: Vec<_> = Rule::differing(before, after).into_iter().map(Rule::in_words).collect();
+    let in_words = |rule: Rule| rule.change_in_words(&before.policy, &after.policy);
+    let changed: Vec<_> = Rule::differing(before, after).into_iter().map(in_words).collect();
     let now = [vec![after.name.clone()], rules_in_words(after)].concat().join("; ");
     let (tag, va) = (&change.tag, &change.virtual_account);
     (!changed.is_empty()).then(|| format!("{tag} of {va} changes in: {}. Now: {now}", changed.join(", ")))

@@ -147,7 +147,7 @@ fn change_catalog(snapshot: &Snapshot, asked: SetCatalog, change: &mut Change) -
         return nobody(format!("New in the catalog: {tag} ({}).", in_words(&new)));
     };
     let PassedOn { customers, excepted, mut warnings } = pass_on(snapshot, &catalog, &tag, &changed, change)?;
-    let rules: Vec<_> = changed.iter().map(|rule| rule.in_words()).collect();
+    let rules: Vec<_> = changed.iter().map(|rule| rule.change_in_words(&old.policy, &new.policy)).collect();
     let mut lines = vec![
         format!("{tag} changes in: {}.", rules.join(", ")),
         format!("Before: {}.", in_words(&old)),

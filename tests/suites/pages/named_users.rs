@@ -42,7 +42,7 @@ async fn a_name_is_freed_after_a_confirmation() {
     gui.get(&page, &cookie).await.has(&free);
     gui.get(&page, &cookie).await.says("more are assigned than purchased");
     gui.get(&free, &cookie).await.says("zoe has 30 of");
-    gui.get(&free, &cookie).await.says("shortage of");
+    gui.get(&free, &cookie).await.says("so freeing this one makes");
     gui.submit(&free, &cookie, &[]).await;
     assert_eq!(gui.ledger.state().named_user_count(default, license), 0);
     assert!(gui.audited("admin").last().unwrap().starts_with("name-free"));

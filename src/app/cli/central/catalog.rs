@@ -1,10 +1,10 @@
 //! `licraft central catalog`.
 
 use super::super::error::CliError;
-use super::super::output::{Format, Row, cell, print_list, print_one, put, text_or_none};
+use super::super::output::{Format, Row, cell, print_list, print_one, put};
 use super::super::terminal::Yes;
 use super::entitle::LicenseArgs;
-use super::print::{done, for_people, policy, still_shared, warn_of_sharing};
+use super::print::{done, for_people, policy, rules_cell, still_shared, warn_of_sharing};
 use super::{ask, release_date, unexpected};
 use central::admin::{CatalogRow, Exception, Reach, Reply, Request, SetCatalog, rules_in_words};
 use clap::Subcommand;
@@ -76,7 +76,7 @@ pub async fn run(dir: &Path, args: Args, format: Format) -> Result<(), CliError>
     let request = match args.verb {
         Verb::List => {
             let Reply::Catalog(all) = ask(dir, Request::Catalog).await? else { return Err(unexpected()) };
-            print_list(format, "licenses", &all.iter().cloned().map(row).collect::<Vec<_>>());
+            print_list(format, "licenses", &all.iter().cloned().map(|listed| row(format, listed)).collect::<Vec<_>>());
             warn_of_sharing(format, all.iter().flat_map(|listed| &listed.still_shared));
             return Ok(());
         }
@@ -119,14 +119,14 @@ async fn set(dir: &Path, SetArgs { tag, dry_run, yes, rules }: SetArgs, format: 
     Ok(())
 }
 
-fn row(listed: CatalogRow) -> Row {
-    let rules = rules_in_words(&listed.license()).join("; ");
+fn row(format: Format, listed: CatalogRow) -> Row {
+    let rules = rules_cell(format, &rules_in_words(&listed.license()));
     Row::new()
         .with("license", cell(listed.tag))
         .with("name", cell(listed.name))
         .with("customers", cell(listed.customers))
         .with("withExceptions", cell(listed.exceptions.len()))
-        .with("rules", text_or_none(&rules))
+        .with("rules", rules)
         .json_only("policy", policy(&listed.policy))
         .json_only("coveredBy", cell(listed.covered_by))
         .json_only("exportControlled", cell(listed.export_controlled))

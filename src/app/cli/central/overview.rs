@@ -63,9 +63,10 @@ pub async fn show(dir: &Path, smart_account: String, format: Format) -> Result<(
     };
     let own = |row: Row| row.without(&["smartAccount"]);
     let subscriptions = super::subscription::list(dir, Some(found.name.clone())).await?;
+    let licenses = found.accounts.into_iter().flat_map(|account| account_rows(format, account));
     let lists = vec![
         ("subscriptions", "Subscriptions", subscriptions.into_iter().map(own).collect()),
-        ("licenses", "Licenses", found.accounts.into_iter().flat_map(account_rows).map(own).collect()),
+        ("licenses", "Licenses", licenses.map(own).collect()),
         ("exceptions", "Exceptions", found.exceptions.into_iter().map(exception_row).map(own).collect()),
         ("orders", "Orders", found.orders.iter().flat_map(super::order::line_rows).map(own).collect()),
         ("servers", "Servers", found.servers.iter().cloned().map(server_row).map(own).collect()),

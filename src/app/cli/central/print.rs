@@ -14,6 +14,12 @@ use serde_json::{Value, json};
 /// JSON and the plain format keep the released word for overage.
 pub use web::words::rules as for_people;
 
+/// The rules of a license as the value of a row.
+pub fn rules_cell(format: Format, rules: &[String]) -> Value {
+    let text = rules.join("; ");
+    text_or_none(&if format == Format::Table { for_people(&text) } else { text })
+}
+
 pub fn done(format: Format, reply: Reply) -> Result<(), CliError> {
     let Reply::Done(sentence) = reply else { return Err(unexpected()) };
     match format {
@@ -112,7 +118,7 @@ pub fn accounts(format: Format, rows: Vec<AccountRow>, details: &[CustomerDetail
         _ => &[],
     };
     let rows = rows.into_iter().zip(details).flat_map(|(account, details)| {
-        account_rows(account).into_iter().map(|row| with_details(row.without(hidden), details))
+        account_rows(format, account).into_iter().map(|row| with_details(row.without(hidden), details))
     });
     print_list(format, "smart accounts", &rows.collect::<Vec<_>>());
 }
@@ -134,7 +140,7 @@ pub fn event_row(e: CentralEvent) -> Row {
 }
 
 /// One row for each license, or one row for an account without licenses.
-pub fn account_rows(account: AccountRow) -> Vec<Row> {
+pub fn account_rows(format: Format, account: AccountRow) -> Vec<Row> {
     let head = Row::new()
         .with("smartAccount", cell(account.smart_account))
         .with("virtualAccount", cell(account.virtual_account))
@@ -169,7 +175,7 @@ pub fn account_rows(account: AccountRow) -> Vec<Row> {
             .with("inUse", cell(used.map_or(0, |u| u.in_use).saturating_add(in_files)))
             .with("freedEarly", cell(freed))
             .with("substitution", cell(used.map_or(0, |u| u.substitution)))
-            .with("rules", cell(Some(l.policy.in_words().join("; ")).filter(|rules| !rules.is_empty())))
+            .with("rules", rules_cell(format, &l.policy.in_words()))
             .json_only("policy", policy(&l.policy))
             .json_only("coveredBy", cell(l.covered_by))
             .json_only("exportControlled", cell(l.export_controlled))

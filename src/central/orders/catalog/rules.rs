@@ -61,6 +61,13 @@ rules! {
 }
 
 impl Rule {
+    /// Names what has changed of a rule that differs. [`Self::CountedBy`] includes the holding time.
+    #[must_use]
+    pub fn change_in_words(self, old: &Policy, new: &Policy) -> &'static str {
+        let counts_alike = old.counted_by == new.counted_by && old.counts_runs == new.counts_runs;
+        if self == Self::CountedBy && counts_alike { "holding time" } else { self.in_words() }
+    }
+
     pub fn differing(a: &LicenseTerms, b: &LicenseTerms) -> BTreeSet<Self> {
         // A new part of the policy stops the build here: without a rule, the catalog would overwrite its exceptions.
         let Policy {

@@ -111,9 +111,10 @@ fn effect_of_freeing(count: u64, shortage: u64) -> String {
     if shortage == 0 {
         "These return to the pool, and stay with the next user who takes them.".to_owned()
     } else if count <= shortage {
-        format!("These only count against the shortage of {shortage}, so no license becomes free for another user.")
+        "More names are assigned than purchased, so freeing this one makes no license available.".to_owned()
     } else {
-        format!("These first cover the shortage of {shortage}, which leaves {} for other users.", count - shortage)
+        let available = count - shortage;
+        format!("More names are assigned than purchased, so freeing this one makes only {available} available.")
     }
 }
 
