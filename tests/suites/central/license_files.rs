@@ -355,7 +355,7 @@ async fn the_page_of_a_file_offers_the_same_download_again() {
 async fn a_file_takes_licenses_from_a_server_only_after_a_confirmation() {
     let scene = Scene::new().await;
     let central = &scene.central;
-    run(central, "subscription set S --customer Example --item BASE=2 --perpetual");
+    run(central, "subscription set S --customer Example --virtual-account Default --item BASE=2 --perpetual");
     let files = || json_of(central, "license-file list").as_array().unwrap().len();
     let command = format!("license-file issue S --machine {PC} --out {}", central.dir.path().display());
     assert_eq!((central_cli(&central.home(), &command.split(' ').collect::<Vec<_>>()).0, files()), (2, 0));
