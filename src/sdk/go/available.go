@@ -24,9 +24,10 @@ type Availability struct {
 	Free      int64 // How many a new Checkout would get now, without waiting and without overage.
 }
 
-// Available lists the licenses that the customer owns, sorted by tag, from the license files and from the server.
-// It takes the Config of a Checkout, and waits for a server up to Timeout, or ServerWait if that is shorter.
-// It fails if the server refuses or does not respond, or there is none, unless a license file has a license.
+// Available lists the licenses that the customer owns, sorted by tag: those of license files, those that are borrowed,
+// and those of the server. It takes the Config of a Checkout, and waits for a server up to Timeout, or ServerWait if
+// that is shorter. It fails if the server refuses or does not respond, or there is none, unless a license is in a file
+// or is borrowed.
 func Available(ctx context.Context, config Config) ([]Availability, error) {
 	config.setDefaults()
 	noteSettings(&config)
@@ -37,15 +38,24 @@ func Available(ctx context.Context, config Config) ([]Availability, error) {
 	if err != nil {
 		return nil, err
 	}
-	return files.available(askServer(ctx, config, files))
+	var fromServer []Availability
+	if _, err = config.chooseFolder(); err == nil {
+		fromServer, err = askServer(ctx, config, files)
+	}
+	return files.available(config.borrowedLicenses(), fromServer, err)
 }
 
-// Available is the function Available with the Config of the checkout. The seats of this checkout are not free.
+// Available is the function Available with the Config of the checkout. The seats of this checkout count as free if
+// another checkout would share them.
 func (s *Seat) Available(ctx context.Context) ([]Availability, error) {
 	// A run's token may have expired, but its registration is valid.
 	if s.agent.serverStatus().Instance != "" {
 		if licenses, err := s.agent.Available(ctx); !errors.Is(err, errClosed) {
-			return s.files.available(licenses, err)
+			var borrowed []Availability
+			if p := locked(s.agent, func() *placement { return s.agent.placement }); p != nil {
+				borrowed = p.config.borrowedLicenses()
+			}
+			return s.files.available(borrowed, licenses, err)
 		}
 	}
 	return Available(ctx, s.given)
@@ -59,14 +69,11 @@ func (a *Agent) Available(ctx context.Context) ([]Availability, error) {
 	if isUnknownProduct(err) && locked(a, func() bool { return a.tokenOrDefault("") != "" }) {
 		licenses, err = a.queryPools(ctx, true)
 	}
-	return bestByTag(licenses), err
+	return mergeByTag(licenses), err
 }
 
 // askServer stays in memory as a run does, so that the question neither changes a directory nor leaves one behind.
 func askServer(ctx context.Context, config Config, files *licenseFiles) ([]Availability, error) {
-	if _, err := config.chooseFolder(); err != nil {
-		return nil, err
-	}
 	purpose := role{isCheckout: true}
 	hasOwnSN := false
 	if !config.Ephemeral {
@@ -83,38 +90,65 @@ func askServer(ctx context.Context, config Config, files *licenseFiles) ([]Avail
 		a.machine = ""
 	}
 	licenses, err := a.Available(ctx)
-	if a.allSkipped == nil && (err == errUnconnected || err == errUnregistered) {
-		err = files.noConnection(nil)
+	hasNoServer := err == errUnconnected || err == errUnregistered || a.allSkipped != nil && err == a.allSkipped
+	if !hasNoServer {
+		return licenses, err
 	}
-	return licenses, err
+	if denial := withCoverage(files, (*coverage).anyDenial); denial != nil {
+		return nil, denial
+	}
+	if a.allSkipped != nil {
+		return nil, a.allSkipped
+	}
+	return nil, files.noConnection(nil)
 }
 
-// available adds the licenses of the files to the response of the server.
-func (f *licenseFiles) available(fromServer []Availability, err error) ([]Availability, error) {
-	fromFiles := withCoverage(f, (*coverage).available)
+// borrowedLicenses are those of the product and of its runs. They are not verified, because the list grants nothing.
+func (c *Config) borrowedLicenses() (all []Availability) {
+	if c.Ephemeral || c.Folder == "" {
+		return nil
+	}
+	for _, path := range borrowerPaths(c.Folder) {
+		all = append(all, c.peek(path, nil).borrowed...)
+	}
+	return all
+}
+
+// available adds the licenses that need no server to the response of the server, or to its error.
+func (f *licenseFiles) available(borrowed, fromServer []Availability, err error) ([]Availability, error) {
+	offline := append(withCoverage(f, (*coverage).available), borrowed...)
 	if err != nil {
 		noteSupport(f.config.Log, "available", err.Error)
-		if len(fromFiles) == 0 {
+		if len(offline) == 0 {
 			return nil, err
 		}
 	}
-	return bestByTag(append(fromFiles, fromServer...)), nil
+	return mergeByTag(append(offline, fromServer...)), nil
 }
 
-// bestByTag keeps the entry with the most free licenses, because a checkout takes each license from one source.
-func bestByTag(all []Availability) (best []Availability) {
-	sort.SliceStable(all, func(i, j int) bool {
-		if all[i].Tag != all[j].Tag {
-			return all[i].Tag < all[j].Tag
-		}
-		return all[i].Free > all[j].Free
-	})
+// mergeByTag takes the maximum and not the sum, because a checkout takes each license from one source.
+func mergeByTag(all []Availability) (merged []Availability) {
+	sort.SliceStable(all, func(i, j int) bool { return all[i].Tag < all[j].Tag })
 	for i, license := range all {
 		if i == 0 || license.Tag != all[i-1].Tag {
-			best = append(best, license)
+			merged = append(merged, license)
 		}
+		last := &merged[len(merged)-1]
+		last.Owned = most(last.Owned, license.Owned)
+		last.Free = most(last.Free, license.Free)
 	}
-	return best
+	return merged
+}
+
+// poolQuery is what one query has learned in its attempts.
+type poolQuery struct {
+	withToken bool
+	hints     []string
+
+	asksTime    bool   // The next attempt is a time request, because the clock has turned out to be wrong.
+	timeRequest string // The hash of that request.
+	hasTime     bool
+	correction  int64 // The time of the server, minus that of the agent.
 }
 
 // queryPools repeats the pool query until it has an outcome. It has its own connections and changes no state, so it can
@@ -124,9 +158,9 @@ func (a *Agent) queryPools(ctx context.Context, withToken bool) ([]Availability,
 		return duration(least(a.config.Timeout.Milliseconds(), most(a.config.ServerWait.Milliseconds(), shortestOutage)))
 	})
 	deadline := time.Now().Add(timeout)
-	var hints []string
+	q := &poolQuery{withToken: withToken}
 	for {
-		contest, entrants, err := a.prepareQuery(withToken, hints)
+		contest, entrants, err := a.prepareQuery(q)
 		if err != nil {
 			return nil, err
 		}
@@ -137,13 +171,23 @@ func (a *Agent) queryPools(ctx context.Context, withToken bool) ([]Availability,
 		winner.line.close()
 		outcomes := append(losers, winner)
 		noteAttempt(a.config.Log, outcomes)
-		licenses, err := readPools(winner)
-		if err == nil {
-			return licenses, nil
+		if q.asksTime {
+			if err = a.takeTime(q, winner); err == nil {
+				continue
+			}
+		} else {
+			var licenses []Availability
+			if licenses, err = readPools(winner); err == nil {
+				return licenses, nil
+			}
 		}
 		outcomes[len(losers)].err = err
 		e := details(err)
+		hasWrongClock := errors.Is(err, errDates) || e.Code == "clock-skew"
 		switch isLast := time.Until(deadline) <= queryAgainAfter; {
+		case hasWrongClock && !q.asksTime && !q.hasTime:
+			q.asksTime = true
+			continue
 		case e.status != 0 && e.status != http.StatusTooManyRequests && e.status < 500:
 			return nil, err
 		case e.Code == CodeUntrusted || errors.Is(err, errDates):
@@ -154,10 +198,28 @@ func (a *Agent) queryPools(ctx context.Context, withToken bool) ([]Availability,
 			return nil, &Error{Code: CodeUnreachable, wrapped: noResponse{timeout, failuresOf(outcomes), err}}
 		}
 		if problem := winner.reply.problem; problem != nil {
-			hints = union(urlsOf(problem.Addresses), hints)
+			q.hints = union(urlsOf(problem.Addresses), q.hints)
 		}
 		sleep(ctx, queryAgainAfter)
 	}
+}
+
+// takeTime reads the response to the time request. A signed refusal tells the time, too.
+func (a *Agent) takeTime(q *poolQuery, result outcome) error {
+	if result.err != nil {
+		return result.err
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	withToken := q.withToken || a.querySender().Instance == ""
+	ans, err := a.check(result.reply.signed, &request{Type: "time"}, q.timeRequest, withToken)
+	if err != nil {
+		return fail(CodeUntrusted, "the answer is not valid: %v", err)
+	}
+	q.asksTime = false
+	q.hasTime = true
+	q.correction = ans.Time - a.tick()
+	return nil
 }
 
 func failuresOf(outcomes []outcome) string {
@@ -168,15 +230,17 @@ func failuresOf(outcomes []outcome) string {
 	return strings.Join(lines, "; ")
 }
 
-func (a *Agent) prepareQuery(withToken bool, hints []string) (contest *race, entrants []*server, err error) {
+func (a *Agent) prepareQuery(q *poolQuery) (contest *race, entrants []*server, err error) {
 	err = a.change(func() error {
 		a.refresh()
-		body, err := a.encodeQuery(withToken)
+		body, err := a.encodeQuery(q)
 		if err != nil {
 			return err
 		}
-		contest = &race{body: body, responseTime: a.responseTime, knownURLs: union(hints, a.urls())}
-		contest.connect = func(ctx context.Context, s *server) (*line, error) { return route{agent: a, server: s}.open(ctx) }
+		contest = &race{body: body, responseTime: a.responseTime, knownURLs: union(q.hints, a.urls())}
+		contest.connect = func(ctx context.Context, s *server) (*line, error) {
+			return route{agent: a, server: s, isForTime: q.asksTime, correction: q.correction}.open(ctx)
+		}
 		for _, url := range contest.knownURLs {
 			s, err := a.serverAt(url)
 			if err != nil {
@@ -189,12 +253,17 @@ func (a *Agent) prepareQuery(withToken bool, hints []string) (contest *race, ent
 	return contest, entrants, err
 }
 
-// encodeQuery names the registration, or else the token.
-func (a *Agent) encodeQuery(withToken bool) ([]byte, error) {
-	sender := &a.state
-	if sender.Instance == "" && a.parent != nil {
-		sender = a.parent
+// querySender is the state whose key signs the query.
+func (a *Agent) querySender() *state {
+	if a.state.Instance == "" && a.parent != nil {
+		return a.parent
 	}
+	return &a.state
+}
+
+// encodeQuery makes the query, or the time request. Both name the registration, or else the token.
+func (a *Agent) encodeQuery(q *poolQuery) (body []byte, err error) {
+	sender := a.querySender()
 	token := a.tokenOrDefault("")
 	canAsk := len(a.givenURLs) > 0 && (sender.Instance != "" || token != "")
 	switch {
@@ -207,19 +276,25 @@ func (a *Agent) encodeQuery(withToken bool) ([]byte, error) {
 		return nil, errUnregistered
 	}
 	header := object{"alg": "EdDSA", "typ": "licraft-pool-query", "jwk": jwk(sender.Key)}
-	payload := object{"time": most(0, a.tick()), "summary": true}
-	if withToken || sender.Instance == "" {
-		payload["token"] = token
-	} else {
+	sign := func(data []byte) []byte { return ed25519.Sign(sender.Key, data) }
+	if !q.withToken && sender.Instance != "" {
 		header["kid"] = sender.Instance
+		token = ""
 	}
+	if q.asksTime {
+		header["typ"] = "licraft-request+jws"
+		body, q.timeRequest, err = seal(header, a.payload(&request{Type: "time", Token: token}), sign)
+		return body, err
+	}
+	payload := object{"time": most(0, a.tick()+q.correction), "summary": true}
+	payload.optional("token", token)
 	payload.optional("user", a.user())
 	payload.optional("label", a.label)
 	payload.optional("host", a.config.HostName)
 	a.addMachine(payload)
 	payload.optional("software_version", a.config.SoftwareVersion)
 	payload.optional("release_date", a.config.ReleaseDate)
-	body, _, err := seal(header, payload, func(data []byte) []byte { return ed25519.Sign(sender.Key, data) })
+	body, _, err = seal(header, payload, sign)
 	return body, err
 }
 

@@ -46,7 +46,7 @@ func poolServer(t *testing.T, config *Config, pools string) {
 	config.CA = string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}))
 }
 
-func TestAvailableTakesTheBetterOfFileAndServer(t *testing.T) {
+func TestAvailableTakesTheMaximumOfFileAndServer(t *testing.T) {
 	d := newDesktop(t, "clean")
 	d.config.Connection = connectionTo("unused.example")
 	poolServer(t, &d.config, `{"tag": "OLD", "purchased": 9, "free": 8, "own_limit": {"limit": 4, "in_use": 1}},
@@ -54,7 +54,7 @@ func TestAvailableTakesTheBetterOfFileAndServer(t *testing.T) {
 		{"tag": "NEVER", "purchased": 0}`)
 	got, err := Available(context.Background(), d.config)
 	must(t, err)
-	expected := []Availability{{"BASE", "Base", 2, 2}, {"NEW", "", 9, 7}, {"OLD", "", 9, 3}}
+	expected := []Availability{{"BASE", "Base", 9, 2}, {"NEW", "", 9, 7}, {"OLD", "", 9, 3}}
 	if entries, _ := os.ReadDir(d.home); !reflect.DeepEqual(got, expected) || len(entries) > 0 {
 		t.Errorf("got %+v, and the files %v", got, entries)
 	}
@@ -91,6 +91,30 @@ func TestAvailableNeedsAServerOnlyWithoutAFile(t *testing.T) {
 	}
 }
 
+func TestAvailableListsWhatTheProductAndItsRunsHaveBorrowed(t *testing.T) {
+	newMachine(t, "")
+	config := Config{PID: "P", Root: anyVendor, Folder: t.TempDir()}
+	run := borrowerPath(config.Folder, 1)
+	must(t, os.MkdirAll(run, 0o700))
+	for path, tag := range map[string]string{config.Folder: "OWN", run: "RUN"} {
+		storeProduct(t, path, func(s *state) {
+			s.Grant.Licenses = []granted{{Tag: tag, Count: 2, BorrowedUntil: forever}, {Tag: "ENDED", Count: 1, BorrowedUntil: 1}}
+		})
+	}
+	got, err := Available(context.Background(), config)
+	if !reflect.DeepEqual(got, []Availability{{"OWN", "", 2, 2}, {"RUN", "", 2, 2}}) {
+		t.Errorf("got %v, %v", got, err)
+	}
+}
+
+func TestAvailableBlamesAnUnusableFileBeforeTheConnectionString(t *testing.T) {
+	d := newDesktop(t)
+	t.Setenv(LicenseVariable, filepath.Join(t.TempDir(), "missing.lic"))
+	if _, err := Available(context.Background(), d.config); details(err).Code != CodeFileUnusable {
+		t.Errorf("got %v", err)
+	}
+}
+
 func TestTheSupportFileHasTheAttemptsButNoSecret(t *testing.T) {
 	d := newDesktop(t, "clean")
 	path := filepath.Join(t.TempDir(), "support.txt")
@@ -115,7 +139,9 @@ func TestTheSupportFileHasTheAttemptsButNoSecret(t *testing.T) {
 			t.Errorf("%q is not in:\n%s", topic, content)
 		}
 	}
-	if strings.Contains(string(content), "se-cret") {
-		t.Errorf("a secret is in:\n%s", content)
+	for _, unwanted := range []string{"se-cret", "{", "vendor unknown", "Unregistered"} {
+		if strings.Contains(string(content), unwanted) {
+			t.Errorf("%q is in:\n%s", unwanted, content)
+		}
 	}
 }

@@ -15,6 +15,7 @@ type source struct {
 // coverage is the files as one product on one machine sees them.
 type coverage struct {
 	machineCode string // Empty on a machine without an ID.
+	directory   string // The standard directory, if the product reads it.
 	release     release
 	now         moment
 

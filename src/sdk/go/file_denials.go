@@ -63,6 +63,17 @@ func (c *coverage) firstDenial(licenses counts) error {
 	return nil
 }
 
+// anyDenial tells why the files give no license at all, or is nil if none of them is the cause.
+func (c *coverage) anyDenial() error {
+	// Without a block, only an unusable file can be the cause, whatever the tag.
+	for _, tag := range append(c.tags(), "") {
+		if err := c.denial(tag, 1); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // shortage tells why an entry has fewer than count.
 func (c *coverage) shortage(e *fileEntry, count int64) (code, text string) {
 	quantity := e.quantity()
@@ -108,14 +119,17 @@ func (c *coverage) wrongMachine(s *source) string {
 
 // noConnection is the error of a product that has no server, and for whose licenses the files give no denial.
 func (c *coverage) noConnection(licenses counts) error {
-	var remark, offer string
+	var remark, place, offer string
 	if len(c.sources) > 0 && len(licenses) > 0 {
 		remark = fmt.Sprintf(", and the license file %s lacks %s", c.sources[0].path, licenses.sortedTags()[0])
 	} else if c.foreign != "" {
 		remark = fmt.Sprintf(", and the license file %s is from another vendor", c.foreign)
 	}
+	if c.directory != "" {
+		place = " (NAME.lic in " + c.directory + ")"
+	}
 	if c.machineCode != "" {
-		offer = "; for a license file, send the vendor the machine code " + c.machineCode
+		offer = "; for a license file" + place + ", send the vendor the machine code " + c.machineCode
 	}
 	return fail(CodeInvalid, "%w is set%s: %s%s", ErrNoConnection, remark, connectionAdvice, offer)
 }

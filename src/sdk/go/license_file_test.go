@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/sha256"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -132,6 +133,12 @@ func TestMachineCodes(t *testing.T) {
 	}
 }
 
+func asJSON(t *testing.T, value any) string {
+	text, err := json.Marshal(value)
+	must(t, err)
+	return string(text)
+}
+
 func TestOnlyGenuineBlocksAreRead(t *testing.T) {
 	for name, file := range readFileVector(t).Files {
 		var got []*shownBlock
@@ -142,8 +149,8 @@ func TestOnlyGenuineBlocksAreRead(t *testing.T) {
 			}
 			got = append(got, shown)
 		}
-		if asJSON(got) != asJSON(file.Blocks) {
-			t.Errorf("%s: expected %s, got %s", name, asJSON(file.Blocks), asJSON(got))
+		if asJSON(t, got) != asJSON(t, file.Blocks) {
+			t.Errorf("%s: expected %s, got %s", name, asJSON(t, file.Blocks), asJSON(t, got))
 		}
 	}
 }

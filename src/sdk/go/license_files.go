@@ -21,11 +21,10 @@ const readFilesAgain = 10 * minute
 
 // licenseFiles is the files that one product has read. It is safe for concurrent use.
 type licenseFiles struct {
-	config   Config
-	roots    anchors  // Empty for any vendor.
-	places   []string // Those that the user has named.
-	standard string   // The directory of the whole machine, or empty.
-	taken    counts   // What a checkout has from the files. It does not change after take.
+	config Config
+	roots  anchors  // Empty for any vendor.
+	places []string // Those that the user has named.
+	taken  counts   // What a checkout has from the files. It does not change after take.
 
 	mu       sync.Mutex
 	coverage coverage
@@ -52,7 +51,7 @@ func findLicenseFiles(config Config) (*licenseFiles, error) {
 	}
 	// Vendors can use the same tags.
 	if len(roots) > 0 {
-		f.standard = licenseDirectory()
+		f.coverage.directory = licenseDirectory()
 	}
 	f.readClocks()
 	f.read()
@@ -89,8 +88,8 @@ func (f *licenseFiles) read() {
 		f.readPlace(place)
 	}
 	// Only a path that the user has named must exist.
-	if _, err := os.Stat(f.standard); err == nil {
-		f.readPlace(f.standard)
+	if _, err := os.Stat(f.coverage.directory); err == nil {
+		f.readPlace(f.coverage.directory)
 	}
 	f.advanceRecords(true)
 }

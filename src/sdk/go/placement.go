@@ -54,6 +54,8 @@ type peeked struct {
 	hasBorrowedAll bool
 	hasBorrowed    bool // It has borrowed anything, or may have.
 	hasLicenses    bool // It has any license that its processes could share.
+
+	borrowed []Availability
 }
 
 func (p *placement) peek(path string) peeked { return p.config.peek(path, p.licenses) }
@@ -74,9 +76,13 @@ func (c *Config) peek(path string, licenses counts) peeked {
 	}
 	now := most(most(wall.UnixMilli(), s.Wall)+s.Offset, s.Newest)
 	borrowed := counts{}
+	var listed []Availability
 	for _, l := range s.Grant.Licenses {
 		if l.BorrowedUntil > now {
 			borrowed[l.Tag] = l.Count
+			if l.Count > 0 {
+				listed = append(listed, Availability{Tag: l.Tag, Name: l.Name, Owned: l.Count, Free: l.Count})
+			}
 		}
 	}
 	return peeked{
@@ -86,6 +92,7 @@ func (c *Config) peek(path string, licenses counts) peeked {
 		hasBorrowedAll: borrowed.covers(licenses),
 		hasBorrowed:    len(borrowed) > 0 || s.isBorrowing(),
 		hasLicenses:    len(s.Grant.Licenses) > 0,
+		borrowed:       listed,
 	}
 }
 

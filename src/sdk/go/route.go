@@ -85,9 +85,10 @@ func (d *directWay) isPromising(url string, all []string) bool {
 
 // route opens a connection to a server. It runs without Agent.mu.
 type route struct {
-	agent     *Agent
-	server    *server
-	isForTime bool // The check of the TLS chain does not depend on the clock.
+	agent      *Agent
+	server     *server
+	isForTime  bool  // The check of the TLS chain does not depend on the clock.
+	correction int64 // Is added to the time of the agent for that check.
 }
 
 func (r route) locked(work func()) {
@@ -216,7 +217,7 @@ func (r route) verify(connection tls.ConnectionState) error {
 	var at int64
 	var trusted anchors
 	r.locked(func() {
-		at = a.now()
+		at = most(a.tick()+r.correction, a.state.Newest)
 		trusted = a.trustedCAs()
 		if r.isForTime {
 			at = most(latestStart(chain), a.state.Newest)

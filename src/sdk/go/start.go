@@ -34,7 +34,7 @@ func Checkout(ctx context.Context, config Config, licenses map[string]int64, lim
 func StartCheckout(ctx context.Context, config Config, licenses map[string]int64, limit time.Duration) (*Seat, error) {
 	config.setDefaults()
 	noteSettings(&config)
-	noteSupport(config.Log, "licenses", func() string { return asJSON(licenses) })
+	noteSupport(config.Log, "licenses", func() string { return asPairs(licenses) })
 	seat, err := newSeat(config, licenses, limit)
 	if err != nil {
 		noteSupport(config.Log, "checkout", err.Error)

@@ -3,7 +3,6 @@ package licraft
 // The support file, in which a product records what it has tried. It never contains a token, a password or a key.
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -13,6 +12,7 @@ import (
 	"regexp"
 	"runtime"
 	"runtime/debug"
+	"sort"
 	"strings"
 	"sync"
 	"time"
@@ -85,12 +85,17 @@ func appendLine(path, line string) error {
 	return closeAfter(file, err)
 }
 
-func asJSON(value any) string {
-	text, err := json.Marshal(value)
-	if err != nil {
-		return fmt.Sprintf("%+v", value)
+// asPairs is "name=value, ...", sorted by name.
+func asPairs[Values ~map[string]T, T any](values Values) string {
+	var pairs []string
+	for name, value := range values {
+		pairs = append(pairs, fmt.Sprintf("%s=%v", name, value))
 	}
-	return string(text)
+	if len(pairs) == 0 {
+		return "none"
+	}
+	sort.Strings(pairs)
+	return strings.Join(pairs, ", ")
 }
 
 // noteResult records only a failure.
@@ -104,16 +109,48 @@ func (a *Agent) noteResult(err error) {
 func (a *Agent) noteState() {
 	noteSupport(a.config.Log, "state", func() string {
 		status := a.Status()
-		status.Now = status.Now.Truncate(time.Minute) // Otherwise no two lines would be equal.
-		summary := map[string]string{}
-		for tag, license := range status.Licenses {
-			summary[tag] = license.words()
+		// A run or job ends its registration with its work, which must not look like a fault.
+		if status.State == Unregistered && locked(a, func() bool { return a.isCheckout || a.config.Ephemeral }) {
+			status.State = NoLicensesInUse
 		}
-		return asJSON(struct {
-			Summary map[string]string
-			Status
-		}{summary, status})
+		return status.describe()
 	})
+}
+
+var stateWords = map[State]string{
+	Unregistered: "Unregistered", NoLicensesInUse: "No Licenses in Use", Authorized: "Authorized",
+	OutOfCompliance: "Out of Compliance", Expired: "Authorization Expired",
+}
+
+// describe leaves out the times that change with each renewal.
+func (s Status) describe() string {
+	parts := []string{stateWords[s.State]}
+	if s.Instance != "" {
+		parts = append(parts, fmt.Sprintf("registered as %s in %s/%s", s.Instance, s.Account, s.VirtualAccount))
+	}
+	var licenses []string
+	for tag, license := range s.Licenses {
+		licenses = append(licenses, fmt.Sprintf("%s=%d (%s)", tag, license.Count, license.describe()))
+	}
+	sort.Strings(licenses)
+	parts = append(parts, licenses...)
+	for _, denial := range s.Refused {
+		parts = append(parts, fmt.Sprintf("%s=%d is denied (%s): %s", denial.Tag, denial.Count, denial.Code, denial.Detail))
+	}
+	if s.Pending {
+		parts = append(parts, "a request has no response yet")
+	}
+	return strings.Join(appendText(parts, s.StorageFailure), "; ")
+}
+
+func (l License) describe() string {
+	until := func(what string, end time.Time) string {
+		if end.IsZero() {
+			return ""
+		}
+		return ", " + what + " until " + dateText(end.UnixMilli())
+	}
+	return l.words() + until("borrowed", l.BorrowedUntil) + until("paid", l.PaidUntil) + until("valid", l.ValidUntil)
 }
 
 // words are those that the other SDKs have in their status.
@@ -148,24 +185,25 @@ func (b readBlock) describe() string {
 	if b.damage != nil {
 		return "damaged: " + b.damage.Error()
 	}
-	licenses := []object{}
+	var tags []string
 	for _, l := range b.Licenses {
-		licenses = append(licenses, object{"tag": l.Tag, "policy": l.Policy, "terms": l.Terms})
+		tags = append(tags, l.Tag)
 	}
-	return asJSON(object{
-		"id": b.id, "root": rootMark(b.root), "customer": b.Customer, "machine": b.Machine, "issued": dateText(b.Issued),
-		"licenses": licenses,
-	})
+	const format = "%s for %s on the machine %s, issued %s by the vendor %s (block %s)"
+	return fmt.Sprintf(format, strings.Join(tags, ", "), b.Customer, b.Machine, dateText(b.Issued), rootMark(b.root), b.id)
 }
 
 // noteSettings records the settings of the product and of its environment.
 func noteSettings(c *Config) {
 	noteSupport(c.Log, "settings", func() string {
 		values := object{
-			"sdk": sdkVersion(), "system": runtime.GOOS, "url": c.URLs, "root": rootMarks(c),
-			"product":    object{"pid": c.PID, "sn": c.SN, "product_type": c.ProductType, "software_version": c.SoftwareVersion},
+			"sdk": sdkVersion(), "system": runtime.GOOS, "root": rootMarks(c), "pid": c.PID,
 			"timeout_ms": c.Timeout.Milliseconds(), "require_proof": c.RequireProof,
 		}
+		values.optional("url", strings.Join(c.URLs, " "))
+		values.optional("sn", c.SN)
+		values.optional("product_type", c.ProductType)
+		values.optional("software_version", c.SoftwareVersion)
 		values.optional("machine_code", ownMachineCode())
 		values.optional("release_date", c.ReleaseDate)
 		values.optional("user", c.User)
@@ -179,9 +217,9 @@ func noteSettings(c *Config) {
 		if c.Proxy != "" {
 			values["proxy"] = withoutLogin(c.Proxy)
 		}
-		return asJSON(values)
+		return asPairs(values)
 	})
-	noteSupport(c.Log, "variables", func() string { return asJSON(shownVariables()) })
+	noteSupport(c.Log, "variables", func() string { return asPairs(shownVariables()) })
 }
 
 // sdkVersion has the version of the module if the product was built with a published one.
@@ -189,11 +227,11 @@ func sdkVersion() string {
 	if build, ok := debug.ReadBuildInfo(); ok {
 		for _, module := range build.Deps {
 			if module.Path == reflect.TypeOf(Config{}).PkgPath() {
-				return fmt.Sprintf("Go SDK %s, %s", module.Version, runtime.Version())
+				return fmt.Sprintf("Go SDK %s (%s)", module.Version, runtime.Version())
 			}
 		}
 	}
-	return "Go SDK, " + runtime.Version()
+	return "Go SDK (" + runtime.Version() + ")"
 }
 
 func rootMarks(c *Config) string {
@@ -236,11 +274,10 @@ func withoutToken(text string) string {
 	if parsed.isForJobs {
 		kind = "a token for jobs"
 	}
-	vendor := parsed.mark()
-	if vendor == "" {
-		vendor = "unknown"
+	if vendor := parsed.mark(); vendor != "" {
+		kind += " of the vendor " + vendor
 	}
-	return fmt.Sprintf("%s with the CA %s and %s of the vendor %s", strings.Join(parsed.URLs, ", "), parsed.CA, kind, vendor)
+	return fmt.Sprintf("%s with the CA %s and %s", strings.Join(parsed.URLs, " "), parsed.CA, kind)
 }
 
 func withoutLogin(text string) string {

@@ -153,7 +153,9 @@ func (a *Agent) post(ctx context.Context, p posting) ([]byte, error) {
 	a.awaitResponse(p.held)
 	limit := a.attemptLimit(ctx)
 	contest := race{body: p.body, held: p.held, responseTime: a.responseTime, knownURLs: a.urls(), kept: a.kept}
-	contest.connect = func(ctx context.Context, s *server) (*line, error) { return route{a, s, p.isForTime}.open(ctx) }
+	contest.connect = func(ctx context.Context, s *server) (*line, error) {
+		return route{agent: a, server: s, isForTime: p.isForTime}.open(ctx)
+	}
 	var winner outcome
 	var losers []outcome
 	lost := a.blocking(func() {

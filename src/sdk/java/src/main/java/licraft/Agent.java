@@ -453,7 +453,7 @@ public final class Agent implements AutoCloseable {
             Support.note("failure", e::getMessage);
             throw e;
         } finally {
-            Support.noteState(this::status);
+            Support.noteState(this);
             wake();
         }
     }

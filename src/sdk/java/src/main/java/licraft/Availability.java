@@ -16,4 +16,9 @@ public record Availability(String tag, String name, long owned, long free) {
         return new Availability(pool.text("tag"), pool.text("name", ""), pool.number("purchased", 0),
                 pool.number("available", free));
     }
+
+    /** Not the sum, because a checkout takes each license from one source. */
+    Availability max(Availability other) {
+        return new Availability(tag, name, Math.max(owned, other.owned), Math.max(free, other.free));
+    }
 }

@@ -326,12 +326,12 @@ public final class Builder {
     }
 
     /**
-     * The licenses that the customer owns, sorted by tag, from the license files and from the server. Unlike a
-     * checkout, it takes no seat and records no denial. It waits for a server up to the {@link #timeout}, or the
-     * {@link #serverWait} if that is shorter.
+     * The licenses that the customer owns, sorted by tag: those of license files, those that are borrowed, and those of
+     * the server. Unlike a checkout, it takes no seat and records no denial. It waits for a server up to the
+     * {@link #timeout}, or the {@link #serverWait} if that is shorter.
      *
-     * @throws LicenseException if the server refuses or does not respond, or there is none, unless a license file has a
-     *     license
+     * @throws LicenseException if the server refuses or does not respond, or there is none, unless a license is in a
+     *     file or is borrowed
      */
     public List<Availability> available() throws LicenseException, InterruptedException {
         checkRoot();
@@ -350,7 +350,7 @@ public final class Builder {
         checkRoot();
         Counts counts = Counts.checked(licenses);
         Inventory inventory = inventory();
-        Support.note("licenses", counts.byTag()::toString);
+        Support.note("licenses", () -> Support.pairs(counts.byTag()));
         try {
             return prepare(limit, inventory, FromFiles.take(inventory.files(), counts));
         } catch (LicenseException | IllegalArgumentException e) {

@@ -114,7 +114,7 @@ public final class Checkout implements AutoCloseable {
         } finally {
             // The start may have needed no request.
             placement.unlockFirst();
-            Support.noteState(agent::status);
+            Support.noteState(agent);
         }
         notices.forgetWait();
         notices.tellNews();
@@ -160,7 +160,7 @@ public final class Checkout implements AutoCloseable {
         return isReleased ? List.of() : notices.all();
     }
 
-    /** Like {@link Builder#available}. The seats of this checkout are not free. */
+    /** Like {@link Builder#available}. This checkout's seats count as free if another checkout would share them. */
     public List<Availability> available() throws LicenseException, InterruptedException {
         requireOpen();
         return inventory.list(agent);

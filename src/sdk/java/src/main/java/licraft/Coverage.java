@@ -29,12 +29,13 @@ record Coverage(List<FileLicense> licenses, List<String> unusable, String machin
         return covering(tag, count).flatMap(FileLicense::notice);
     }
 
-    /** The licenses of this machine that have a quantity now, the best offer of each tag first. */
+    /** The best offer of each license of this machine that has a quantity now. */
     List<Availability> available() {
-        return licenses.stream().filter(license -> license.isHere() && license.quantity() > 0)
-                .map(FileLicense::availability)
+        var best = new LinkedHashMap<String, Availability>();
+        licenses.stream().filter(license -> license.isHere() && license.quantity() > 0).map(FileLicense::availability)
                 .sorted(Comparator.comparingLong(Availability::free).thenComparingLong(Availability::owned).reversed())
-                .toList();
+                .forEachOrdered(offer -> best.putIfAbsent(offer.tag(), offer));
+        return List.copyOf(best.values());
     }
 
     /** The status of a license that a checkout has taken from a file. */
@@ -80,6 +81,13 @@ record Coverage(List<FileLicense> licenses, List<String> unusable, String machin
         String code = causes.keySet().iterator().next();
         Optional<DenialCause> cause = code.equals(EXPIRED) ? Optional.of(DenialCause.EXPIRED) : Optional.empty();
         return Optional.of(LicenseException.denied(code, String.join(" ", causes.values()), cause));
+    }
+
+    /** Why the files give no license at all, if one of them is the cause. */
+    Optional<LicenseException> firstDenial() {
+        // Without a block, only an unusable file can be the cause, whatever the tag.
+        return Stream.concat(licenses.stream().map(license -> license.sold().tag()), Stream.of(""))
+                .flatMap(tag -> denial(tag, 1).stream()).findFirst();
     }
 
     private Stream<FileLicense> named(String tag) {

@@ -74,6 +74,13 @@ final class Http {
         return finish;
     }
 
+    /** The next attempt opens a new connection. */
+    void endKept() {
+        Connection connection = kept;
+        kept = null;
+        if (connection != null) connection.end();
+    }
+
     void close() {
         closed = true;
         Race race = running;

@@ -74,7 +74,8 @@ record LicenseBlock(String id, String root, String customer, String machine, lon
 
     /** For the support file. */
     String describe() {
-        return Json.of("id", id, "vendor", ConnectionString.markOf(root), "customer", customer, "machine", machine,
-                "issued", Wording.date(issued), "licenses", licenses.stream().map(License::tag).toList()).toString();
+        return String.join(", ", licenses.stream().map(License::tag).toList()) + " for " + customer + " on the machine "
+                + machine + ", issued " + Wording.date(issued) + " by the vendor " + ConnectionString.markOf(root)
+                + " (block " + id + ")";
     }
 }

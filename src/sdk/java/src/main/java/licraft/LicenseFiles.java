@@ -98,8 +98,10 @@ final class LicenseFiles {
         if (tag != null && !sources.isEmpty()) {
             remark = ", and the license file " + sources.get(0).path + " lacks " + tag;
         }
+        String place = standardDirectory == null ? "" : " (NAME.lic in " + standardDirectory + ")";
         String offer = Optional.ofNullable(findMachineCode.get())
-                .map(code -> " For a license file, send the vendor the machine code " + code + ".").orElse("");
+                .map(code -> " For a license file" + place + ", send the vendor the machine code " + code + ".")
+                .orElse("");
         return LicenseException.noConnection("No connection string is set" + remark + ". "
                 + LicenseException.ASK_FOR_CONNECTION + offer);
     }

@@ -276,14 +276,19 @@ final class Placement {
     }
 
     private Peek peek(Path path) {
-        State s = stored(path);
+        State s = stored(setup, path);
+        return new Peek(s, role.licenses(), time(setup, s));
+    }
+
+    /** The time that an agent with this state would have. */
+    static long time(Setup setup, State s) {
         var clock = new Timekeeper(setup.clocks());
         clock.resume(s, s);
-        return new Peek(s, role.licenses(), Math.max(clock.steady() + s.offset, s.newest));
+        return Math.max(clock.steady() + s.offset, s.newest);
     }
 
     /** A state that cannot be read, or that is another vendor's, is like none. Opening it reports why. */
-    private State stored(Path path) {
+    static State stored(Setup setup, Path path) {
         try {
             State s = StateFile.peek(path);
             return setup.root() == null || setup.root().equals(s.root) ? s : new State(Json.EMPTY);

@@ -1,7 +1,11 @@
 package licraft;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
+
 import java.net.URI;
+import java.security.GeneralSecurityException;
 import java.util.List;
+import java.util.UUID;
 import java.util.function.LongSupplier;
 import licraft.Builder.Settings;
 import licraft.Crypto.Jws;
@@ -23,6 +27,11 @@ final class PoolQuery {
     /** Null while the registration identifies the product. */
     private String token;
     private List<Availability> result;
+    /** The next attempt is a time request, because the clock has turned out to be wrong. */
+    private boolean asksTime;
+    private boolean hasTime;
+    /** The time of the server, minus that of the agent. */
+    private long correction;
 
     /** The time is that of the agent. */
     PoolQuery(Settings settings, State state, LongSupplier time, Routes routes) {
@@ -56,11 +65,14 @@ final class PoolQuery {
     private void repeat(long length) throws LicenseException, InterruptedException {
         boolean hasReachedServer = state.server.equals(addresses.server());
         while (true) {
-            Race.Outcome best = attempt(hasReachedServer);
+            Jws request = sign();
+            Race.Outcome best = attempt(request, hasReachedServer);
             try {
                 if (best.response() == null) throw best.failure();
-                if (read(best.response())) return;
+                if (asksTime && best.response().hasType("application/jose+json")) takeTime(request, best.response());
+                else if (read(best.response())) return;
             } catch (Failure e) {
+                if (e.kind == Failure.Kind.TLS_DATES && beginAskingTime()) continue;
                 silence.noteFailure(best.url(), e.getMessage());
                 if (e.isMismatch(hasReachedServer) || e.kind == Failure.Kind.TLS_DATES) {
                     throw LicenseException.mismatch(silence.failures(), e);
@@ -71,31 +83,65 @@ final class PoolQuery {
         }
     }
 
-    private Race.Outcome attempt(boolean hasReachedServer) throws LicenseException, InterruptedException {
-        byte[] body = sign().json().bytes();
+    /** Returns false if it has asked already. */
+    private boolean beginAskingTime() {
+        if (asksTime || hasTime) return false;
+        asksTime = true;
+        return true;
+    }
+
+    /** A signed refusal tells the time, too. */
+    private void takeTime(Jws request, Http.Response response) throws Failure {
+        try {
+            var signed = new Jws(Json.parse(response.body()));
+            Answer answer = Answer.verify(signed, Answer.stub(request), state, settings.root(state));
+            correction = answer.body().number("time") - time.getAsLong();
+        } catch (GeneralSecurityException | IllegalArgumentException e) {
+            throw new Failure(Failure.Kind.NO_ANSWER, "the answer fails a check: " + e.getMessage(), e);
+        }
+        // The dates of its certificate were not checked, so the token must not use that connection.
+        http.endKept();
+        asksTime = false;
+        hasTime = true;
+    }
+
+    private long now() {
+        return time.getAsLong() + correction;
+    }
+
+    private Race.Outcome attempt(Jws request, boolean hasReachedServer) throws LicenseException, InterruptedException {
         List<URI> urls = addresses.all(state);
         var search = new Routes.Search(urls, hasReachedServer || settings.isBatchJob());
-        long now = Math.max(time.getAsLong(), state.newest);
+        long now = Math.max(now(), state.newest);
         silence.awaitResponse(urls.get(0), 0, now);
-        return http.post(new Http.Request(body, urls, search, hasReachedServer, settings.ca().trusted(state), now,
-                false, 0)).best();
+        return http.post(new Http.Request(request.json().bytes(), urls, search, hasReachedServer,
+                settings.ca().trusted(state), asksTime ? state.newest : now, asksTime, 0)).best();
     }
 
     private Jws sign() {
         Json key = token == null ? state.key : Crypto.newKey();
-        Json header = Json.of("alg", "EdDSA", "typ", "licraft-pool-query",
+        Json header = Json.of("alg", "EdDSA", "typ", asksTime ? "licraft-request+jws" : "licraft-pool-query",
                 "kid", token == null ? state.instance() : null, "jwk", Crypto.jwk(key));
-        Json payload = settings.release().with("protocol", 1, "time", time.getAsLong(), "token", token, "summary", true,
-                "user", settings.user(state), "label", settings.label(), "host", settings.names().host(),
-                "machine", settings.machineHash(state));
+        Json payload = (asksTime ? timeRequest() : query()).with("protocol", 1, "time", now());
         return Jws.sign(header, payload, data -> Crypto.sign(key, data));
     }
 
-    /** Returns false if the query must be sent again with the token. */
+    private Json timeRequest() {
+        return Json.of("type", "time", "nonce", UUID.randomUUID().toString(), "can", Answer.CAN,
+                "token_hash", token == null ? null : Crypto.hash(token.getBytes(UTF_8)));
+    }
+
+    private Json query() {
+        return settings.release().with("token", token, "summary", true, "user", settings.user(state),
+                "label", settings.label(), "host", settings.names().host(), "machine", settings.machineHash(state));
+    }
+
+    /** Returns false if the query must be sent again, with the token or with the time of the server. */
     private boolean read(Http.Response response) throws Failure, LicenseException {
         try {
             Json body = Json.parse(response.body());
             if (response.status() == 200) {
+                Failure.require(!asksTime, "the response to the time request is not signed");
                 Failure.require(body.has("pools"), "the response is not a list of pools");
                 result = body.objects("pools").stream().map(Availability::of).filter(one -> one.owned() > 0).toList();
                 return true;
@@ -103,6 +149,7 @@ final class PoolQuery {
             Answer problem = Answer.problem(body);
             addresses.takeHints(body);
             Failure.require(response.status() != 429 && response.status() < 500, problem.summary());
+            if (problem.refused("clock-skew") && beginAskingTime()) return false;
             // A checkout would register again, as after the server was set up anew.
             if (!problem.refused("instance-unknown") || token != null || settings.token() == null) {
                 throw problem.exception();

@@ -9,12 +9,14 @@ import java.nio.file.Files;
 import java.nio.file.InvalidPathException;
 import java.nio.file.Path;
 import java.time.Instant;
+import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.HashMap;
 import java.util.HexFormat;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.Objects;
+import java.util.Optional;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.function.Supplier;
@@ -44,23 +46,37 @@ final class Support {
     /** Records the settings of the product and of its environment. */
     static void noteSettings(Setup setup, long serverWait) {
         if (FILE.isEmpty()) return;
-        String version = Objects.requireNonNullElse(Support.class.getPackage().getImplementationVersion(), "unknown");
-        write("settings", Json.of("sdk", "Java " + version, "runtime", Runtime.version().toString(),
-                "system", System.getProperty("os.name"), "machine_code", Machine.code(),
-                "product", Json.of("pid", setup.pid(), "sn", setup.serial(), "software_version", setup.version()),
-                "release_date", setup.releaseDate(),
-                "root", setup.root() == null ? "any" : ConnectionString.markOf(setup.root()),
-                "connection", setup.connection() == null ? null : withoutToken(setup.connection()),
-                "url", setup.urls().stream().map(Support::withoutLogin).toList(),
-                "proxy", setup.proxy() == null ? null : proxy(setup.proxy()),
-                "user", setup.user().configured(), "label", setup.label(), "timeout_ms", setup.timeout(),
-                "server_wait_ms", serverWait == State.NEVER ? null : serverWait,
-                "require_proof", setup.requireProof()).toString());
-        Json variables = Json.EMPTY;
-        for (var variable : new TreeMap<>(System.getenv()).entrySet()) {
-            variables = variables.with(variable.getKey(), shown(variable.getKey(), variable.getValue()));
-        }
-        write("variables", variables.toString());
+        String version = Support.class.getPackage().getImplementationVersion();
+        List<String> urls = setup.urls().stream().map(Support::withoutLogin).toList();
+        var settings = new LinkedHashMap<String, Object>();
+        settings.put("sdk", version == null ? "Java" : "Java " + version);
+        settings.put("runtime", Runtime.version());
+        settings.put("system", System.getProperty("os.name"));
+        settings.put("machine_code", Machine.code());
+        settings.put("pid", setup.pid());
+        settings.put("sn", setup.serial());
+        settings.put("software_version", setup.version());
+        settings.put("release_date", setup.releaseDate());
+        settings.put("root", setup.root() == null ? "any" : ConnectionString.markOf(setup.root()));
+        settings.put("connection", setup.connection() == null ? null : withoutToken(setup.connection()));
+        settings.put("url", urls.isEmpty() ? null : String.join(" ", urls));
+        settings.put("proxy", setup.proxy() == null ? null : proxy(setup.proxy()));
+        settings.put("user", setup.user().configured());
+        settings.put("label", setup.label());
+        settings.put("timeout_ms", setup.timeout());
+        settings.put("server_wait_ms", serverWait == State.NEVER ? null : serverWait);
+        settings.put("require_proof", setup.requireProof());
+        write("settings", pairs(settings));
+        var variables = new TreeMap<>(System.getenv());
+        variables.replaceAll(Support::shown);
+        write("variables", pairs(variables));
+    }
+
+    /** "name=value, ...", without the values that are null. */
+    static String pairs(Map<String, ?> values) {
+        List<String> pairs = values.entrySet().stream().filter(entry -> entry.getValue() != null)
+                .map(entry -> entry.getKey() + "=" + entry.getValue()).toList();
+        return pairs.isEmpty() ? "none" : String.join(", ", pairs);
     }
 
     /** Records the result of each address. */
@@ -76,22 +92,38 @@ final class Support {
     }
 
     /** It leaves out the times that change with each renewal. */
-    static void noteState(Supplier<Status> status) {
+    static void noteState(Agent agent) {
         if (FILE.isEmpty()) return;
-        Status now = status.get();
-        List<Json> licenses = Stream.concat(now.licenses().values().stream(), now.stopped().values().stream())
-                .sorted(Comparator.comparing(Status.License::tag)).map(Support::line).toList();
-        write("state", Json.of("state", now.state().name(),
-                "registration", now.registration().map(Status.Registration::toString).orElse(null),
-                "licenses", licenses, "refused", now.refused().stream().map(Status.Refusal::toString).toList(),
-                "pending", now.pending()).toString());
+        Status now = agent.status();
+        // A run or job ends its registration with its work, which must not look like a fault.
+        boolean isTransient = agent.settings().ephemeral() || agent.settings().role().kind() != Role.Kind.AGENT;
+        var parts = new ArrayList<String>();
+        parts.add(switch (now.state()) {
+            case UNREGISTERED -> isTransient ? "No Licenses in Use" : "Unregistered";
+            case NO_LICENSES_IN_USE -> "No Licenses in Use";
+            case AUTHORIZED -> "Authorized";
+            case OUT_OF_COMPLIANCE -> "Out of Compliance";
+            case EXPIRED -> "Authorization Expired";
+        });
+        now.registration().ifPresent(own ->
+                parts.add("registered as " + own.instance() + " in " + own.account() + "/" + own.virtualAccount()));
+        Stream.concat(now.licenses().values().stream(), now.stopped().values().stream())
+                .sorted(Comparator.comparing(Status.License::tag)).map(Support::line).forEachOrdered(parts::add);
+        for (Status.Refusal denial : now.refused()) {
+            parts.add(denial.tag() + "=" + denial.count() + " is denied (" + denial.code() + "): " + denial.detail());
+        }
+        if (now.pending()) parts.add("a request has no response yet");
+        write("state", String.join("; ", parts));
     }
 
-    private static Json line(Status.License license) {
-        return Json.of("tag", license.tag(), "count", license.count(), "status", license.describe(),
-                "borrowedUntil", license.borrowedUntil().map(Instant::toString).orElse(null),
-                "paidUntil", license.paidUntil().map(Instant::toString).orElse(null),
-                "validUntil", license.validUntil().map(Instant::toString).orElse(null));
+    private static String line(Status.License license) {
+        return license.tag() + "=" + license.count() + " (" + license.describe()
+                + until("borrowed", license.borrowedUntil()) + until("paid", license.paidUntil())
+                + until("valid", license.validUntil()) + ")";
+    }
+
+    private static String until(String what, Optional<Instant> end) {
+        return end.map(time -> ", " + what + " until " + Wording.date(time.toEpochMilli())).orElse("");
     }
 
     private static synchronized void write(String topic, String text) {
@@ -139,9 +171,10 @@ final class Support {
         List<String> urls = connection.urls.stream().map(Support::withoutLogin).toList();
         List<String> cas = connection.caFingerprints.stream()
                 .map(ca -> "sha256:" + HexFormat.of().formatHex(Crypto.decode(ca))).toList();
-        return String.join(", ", urls) + " with the CA " + String.join(",", cas)
-                + (connection.isForJobs ? " and a token for jobs" : " and a token") + " of the vendor "
-                + Objects.requireNonNullElse(ConnectionString.markIn(connection.token), "unknown");
+        String vendor = ConnectionString.markIn(connection.token);
+        return String.join(" ", urls) + " with the CA " + String.join(",", cas)
+                + (connection.isForJobs ? " and a token for jobs" : " and a token")
+                + (vendor == null ? "" : " of the vendor " + vendor);
     }
 
     private static String withoutLogin(URI url) {

@@ -145,6 +145,12 @@ record LicenseFileTest(Json vector, Path folder) {
         } catch (LicenseException e) {
             expect("Too many.", "file-insufficient", e.code());
         }
+        Files.writeString(Path.of(System.getenv(LicenseFiles.VARIABLE)), "");
+        try {
+            throw new AssertionError("An empty file has " + builder.available());
+        } catch (LicenseException e) {
+            expect("The list of an empty file.", "file-unusable", e.code());
+        }
     }
 
     private LicenseFiles terms(FileClocks clocks) throws IOException {
