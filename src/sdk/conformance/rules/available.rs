@@ -1,20 +1,26 @@
 //! What the customer owns, and what is free.
 
 use super::checkout::{connect_by_environment, disconnect, with_directory};
-use super::license_file::{install, perpetual, sold, use_files};
-use super::rule;
-use crate::run::Sent;
-use crate::server::{JOB_TOKEN, Reply, TOKEN};
+use super::license_file::{install, install_foreign, install_unusable, perpetual, sold, use_files};
+use super::runs::{by_run, sell};
+use super::{DAY, rule};
+use crate::run::{HOSTS, Sent, identity};
+use crate::server::{JOB_TOKEN, Reply, TOKEN, leaf};
 use crate::{Rule, Run};
 use agent::ConnectionString;
-use anyhow::{Result, anyhow, ensure};
+use anyhow::{Context, Result, anyhow, ensure};
+use pki::ca::Purpose;
 use serde_json::json;
+use std::sync::atomic::Ordering::Relaxed;
 
 pub(super) const RULES: &[Rule] = &[
-    rule("available.server", server, "The question takes no seat, records no denial, and leaves no directory."),
+    rule("available.server", server, "It changes nothing, lists borrowed licenses, and works with a wrong clock."),
     rule("available.older-server", older_server, "Without `available`, it takes `free` within the sender's own limit."),
-    rule("available.files", files, "It lists the licenses of files, and takes the better of file and server."),
+    rule("available.files", files, "It lists the licenses of files, or tells why they have none."),
 ];
+
+/// How far the server's time is ahead of the real clock, which the standalone call uses.
+const AHEAD: u64 = 20 * DAY;
 
 /// The result of `command` must be sorted, and have all of `entries`.
 fn lists(run: &mut Run, command: &str, entries: &[&str]) -> Result<()> {
@@ -28,6 +34,10 @@ fn lists(run: &mut Run, command: &str, entries: &[&str]) -> Result<()> {
 
 fn query_of(run: &mut Run, command: &str) -> Result<Sent> {
     run.start(command)?;
+    next_query(run)
+}
+
+fn next_query(run: &mut Run) -> Result<Sent> {
     loop {
         let sent = run.next()?.map_err(|line| anyhow!("expected a pool query, not {line:?}"))?;
         if sent.is_pool_query() {
@@ -56,7 +66,50 @@ fn server(run: &mut Run) -> Result<()> {
     run.ok("checkin")?;
     run.note("a registered product needs no token");
     run.set_variable(ConnectionString::VARIABLE, "");
-    lists(run, &with_own_directory, &["SEAT=7/10"])
+    lists(run, &with_own_directory, &["SEAT=7/10"])?;
+    // These are no rules of their own, because each rule starts the driver twice.
+    lists_borrowed(run, &with_own_directory)?;
+    corrects_skew(run, &with_own_directory)?;
+    checks_tls_at_server_time(run, &with_own_directory, "BASE=8/10")
+}
+
+fn lists_borrowed(run: &mut Run, command: &str) -> Result<()> {
+    sell(run, by_run())?;
+    for license in ["SOLVER=80", "SEAT=2"] {
+        run.ok(&format!("{} 0 {license}", with_directory(run)))?;
+        run.ok("checkout-borrow 3")?;
+        run.ok("checkin")?;
+    }
+    lists(run, command, &["SOLVER=80/100"]).context("`owned` and `free` are each the maximum of all sources")?;
+
+    run.note("a refusal has the same result as an outage, but takes no time");
+    let query = query_of(run, command)?;
+    run.reply(query, &Reply::problem(403, "forbidden"));
+    let line = run.finish()?;
+    ensure!(line == "ok SEAT=2/2 SOLVER=80/80", "without the server's list, it ends with {line:?}");
+    Ok(())
+}
+
+fn corrects_skew(run: &mut Run, command: &str) -> Result<()> {
+    run.server.memory.ahead.store(AHEAD, Relaxed);
+    // The server itself would still accept the time of its last change.
+    let query = query_of(run, command)?;
+    run.reply(query, &Reply::problem(403, "clock-skew"));
+    let query = next_query(run)?;
+    run.saw("time")?;
+    let time = query.payload["time"].as_u64().context("the query has no `time`")?;
+    ensure!(time.abs_diff(run.server.memory.now().0) < DAY, "the second query does not have the server's time");
+    run.serve(query)?;
+    let line = run.finish()?;
+    ensure!(line.starts_with("ok BASE=8/10 "), "with the server's time, it ends with {line:?}");
+    Ok(())
+}
+
+/// By the real clock, the server's TLS certificate is not valid yet.
+fn checks_tls_at_server_time(run: &mut Run, command: &str, entry: &str) -> Result<()> {
+    run.server.memory.ahead.store(AHEAD, Relaxed);
+    run.ports[0].tls.renew(&identity(&run.tls_ca, &leaf(Purpose::Server, &HOSTS, run.server.memory.now()))?, &[])?;
+    lists(run, command, &[entry]).context("with a wrong clock")
 }
 
 fn older_server(run: &mut Run) -> Result<()> {
@@ -82,7 +135,7 @@ fn older_server(run: &mut Run) -> Result<()> {
     run.reply(query, &Reply { status: 200, body: response.to_string().into() });
     let line = run.finish()?;
     ensure!(line == "ok SEAT=2/10 VIEWER=6/10", "it ends with {line:?}");
-    Ok(())
+    checks_tls_at_server_time(run, "available -", "SEAT=10/10")
 }
 
 fn files(run: &mut Run) -> Result<()> {
@@ -91,6 +144,14 @@ fn files(run: &mut Run) -> Result<()> {
     run.fails("available -", "invalid")?;
     run.says("needs-connection", "true")?;
     let expired = sold("VIEWER", &run.term(50, -9, -2));
+    install(run, std::slice::from_ref(&expired))?;
+    run.fails("available -", "file-expired")?;
+    run.says("needs-connection", "false")?;
+    install_foreign(run, &[perpetual("BASE", 1)])?;
+    run.fails("available -", "file-other-machine")?;
+    install_unusable(run)?;
+    run.fails("available -", "file-unusable")?;
+
     install(run, &[perpetual("SOLO", 3), perpetual("BASE", 20), perpetual("SEAT", 1), expired])?;
     let of_file = "BASE=20/20 SEAT=1/1 SOLO=3/3";
     run.ok("checkout - 0 SOLO=1")?;

@@ -96,6 +96,17 @@ pub(super) fn install(run: &mut Run, licenses: &[Value]) -> Result<Block> {
     Ok(block)
 }
 
+/// The same for another machine.
+pub(super) fn install_foreign(run: &mut Run, licenses: &[Value]) -> Result<()> {
+    let block = Block::sign(&run.server.root, OTHER_MACHINE, licenses)?;
+    put(run, FILE, block.text)
+}
+
+/// Leaves the usual file empty.
+pub(super) fn install_unusable(run: &mut Run) -> Result<()> {
+    put(run, FILE, "")
+}
+
 fn works(run: &mut Run, licenses: &str) -> Result<()> {
     run.ok(&format!("checkout - 0 {licenses}"))?;
     run.says("held", "true")?;
@@ -203,7 +214,7 @@ fn errors(run: &mut Run) -> Result<()> {
     disconnect(run)?;
     use_files(run)?;
     let code = machine_code(run)?;
-    is_denied(run, "invalid", &[&code])?;
+    is_denied(run, "invalid", &[&code, "NAME.lic in "])?;
 
     let enough = [perpetual("BASE", 2)];
     let mut for_later_versions = perpetual("BASE", 2);
@@ -224,8 +235,7 @@ fn errors(run: &mut Run) -> Result<()> {
     is_denied(run, "file-expired", &[FILE, "empty.lic"])?;
     fs::remove_file(run.path(DIRECTORY).join("empty.lic"))?;
 
-    let elsewhere = Block::sign(&run.server.root, OTHER_MACHINE, &enough)?;
-    put(run, FILE, elsewhere.text)?;
+    install_foreign(run, &enough)?;
     is_denied(run, "file-other-machine", &[FILE, &code])?;
 
     let mut changed = issue(run, &enough)?.text.into_bytes();

@@ -92,6 +92,7 @@ fn borrow_ended(run: &mut Run) -> Result<()> {
     while run.next()?.is_ok() {}
     fs::create_dir(run.path("other"))?;
     run.set("folder", &run.path("other").display().to_string());
+    run.set("timeout_ms", "300");
     let line = run.finish_unserved(&format!("checkout {} 0 SEAT=1", run.path("state").display()))?;
     ensure!(line.starts_with("error unreachable") && line.contains("SEAT was borrowed until"), "it ends with {line:?}");
     Ok(())

@@ -33,7 +33,7 @@ pub(super) const RULES: &[Rule] = &[
 
 const DENIED: &str = "not-enough-licenses";
 
-fn by_run() -> Policy {
+pub(super) fn by_run() -> Policy {
     Policy {
         over_use: OverUse::Refuse,
         lease_seconds: LEASE / 1_000,
@@ -47,7 +47,7 @@ fn by_instance() -> Policy {
     Policy { counts_runs: false, ..by_run() }
 }
 
-fn sell(run: &mut Run, policy: Policy) -> Result<()> {
+pub(super) fn sell(run: &mut Run, policy: Policy) -> Result<()> {
     run.note(format!("SOLVER is counted by {}", policy.counting()));
     run.server.sell(vec![entitlement("SOLVER", 100, policy)])
 }
