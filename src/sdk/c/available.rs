@@ -63,8 +63,8 @@ pub unsafe extern "C" fn licraft_available(
     })
 }
 
-/// The same for a checkout, whose own seats are not free, or for an agent from licraft_open, which reads no license
-/// files. It waits for the network.
+/// The same for a checkout, or for an agent from licraft_open, which reads no license files. A checkout's own seats
+/// count as free if another checkout would share them. It waits for the network.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn licraft_agent_available(agent: *const licraft_agent) -> *mut licraft_inventory {
     unsafe { look(agent, null_mut(), |agent| agent.available().map(into_inventory)) }

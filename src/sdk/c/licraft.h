@@ -272,8 +272,8 @@ licraft_result licraft_waited(const struct licraft_agent *agent);
 // inventory are not in liblicraft_core.
 struct licraft_inventory *licraft_available(const char *folder, const char *const *settings);
 
-// The same for a checkout, whose own seats are not free, or for an agent from licraft_open, which reads no license
-// files. It waits for the network.
+// The same for a checkout, or for an agent from licraft_open, which reads no license files. A checkout's own seats
+// count as free if another checkout would share them. It waits for the network.
 struct licraft_inventory *licraft_agent_available(const struct licraft_agent *agent);
 
 // How many of a license a new checkout would get. It is 0 if the customer does not own the license.

@@ -46,7 +46,8 @@ public sealed partial class Checkout
         GetAvailableAsync(options, cancellationToken).GetAwaiter().GetResult();
 
     /// <summary>
-    /// Returns what the customer owns and what is free, by tag. The seats of this checkout are not free.
+    /// Returns what the customer owns and what is free, by tag. The seats of this checkout count as free if another
+    /// checkout would share them.
     /// </summary>
     /// <param name="cancellationToken">Stops waiting for the query, which finishes in the background.</param>
     /// <exception cref="LicraftException">No license file has a license, and no server has given the list.</exception>

@@ -255,7 +255,7 @@ class Checkout:
             return []
 
     def available(self) -> dict[str, Availability]:
-        """As `licraft.available`. The seats of this checkout are not free."""
+        """As `licraft.available`. The seats of this checkout count as free if another checkout would share them."""
         return self._started().available()
 
     def _started(self) -> Holder:
