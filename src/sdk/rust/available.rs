@@ -14,8 +14,9 @@ use agent::{AgentError, Availability, Core, Now, Setup};
 use std::path::Path;
 use std::time::Duration;
 
-/// The licenses that the customer owns, by tag, from license files, borrowed seats and the server. It takes the settings of a
-/// [`Checkout`](crate::Checkout), and waits for a server up to `timeout_ms`, or `server_wait_ms` if that is shorter.
+/// The licenses that the customer owns, by tag, from license files, borrowed seats and the server. It takes the
+/// settings of a [`Checkout`](crate::Checkout), and waits for a server up to `timeout_ms`, or `server_wait_ms` if that
+/// is shorter.
 ///
 /// # Errors
 /// When the server refuses or does not respond, or there is none, unless a license is in a file or borrowed.

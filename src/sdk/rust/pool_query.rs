@@ -52,17 +52,16 @@ impl Client {
         }
     }
 
-    /// Without a response, the next query reports what is wrong.
+    /// After a temporary failure, the next query reports what is wrong.
     fn learn_time(&self, token: Option<&str>, timeout_ms: u64) -> Result<(), AgentError> {
         let (request, hash) = {
             let Inner { core, clock, .. } = &mut *self.inner.lock();
             core.time_query(token, clock())?
         };
-        let Event::Answer { status: 200, body } = self.race(&Request { timeout_ms, ..request }).event else {
-            return Ok(());
-        };
+        let event = self.race(&Request { timeout_ms, ..request }).event;
+        let Event::Answer { status: 200, body } = &event else { return read(event).map(drop) };
         let Inner { core, clock, .. } = &mut *self.inner.lock();
-        core.take_time(&body, &hash, clock())
+        core.take_time(body, &hash, clock())
     }
 }
 
