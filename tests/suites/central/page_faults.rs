@@ -56,7 +56,7 @@ async fn a_webhook_gets_every_kind_of_its_groups() {
     let page = ann.get("/webhooks").await.text;
     let groups: Vec<_> =
         page.split(r#"name="kinds" value=""#).skip(1).map(|rest| rest.split('"').next().unwrap()).collect();
-    assert_eq!(groups.len(), 6);
+    assert_eq!(groups.len(), 7);
     let url = central.url();
     let form = [("name", "shop"), ("url", url.as_str()), ("kinds", groups[1]), ("kinds", groups[2])];
     ann.post("/webhooks", &form).await.says("Signing secret");
