@@ -133,7 +133,9 @@ fn a_laptop_tells_its_user_the_truth_all_day() {
     laptop.ask("checkout-borrow 0", &["ok"]);
     laptop.ask("held", &["ok true"]);
     assert_eq!(laptop.seats(), [false; 2]);
-    assert_eq!(laptop.said(), ["", ""]);
+    for said in laptop.said() {
+        assert!(said.starts_with("licraft: SEAT is borrowed until ") && said.lines().count() == 1, "{said}");
+    }
 
     println!("The laptop sleeps, and wakes behind a hotel's portal.");
     laptop.signal(Signal::STOP);
