@@ -18,7 +18,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use store::codec::{Batch, CodecError, Epoch};
 use store::{Callback, Envelope};
-use tokio::sync::{Notify, oneshot};
+use tokio::sync::{self, Notify, oneshot};
 use tokio::time::Instant;
 
 /// The highest number of commands that wait or are in progress. More are refused. At full speed, this is the work of a
@@ -125,6 +125,9 @@ pub struct Proposer {
     queue: Mutex<Queue>,
     /// Wakes the caller that gathers commands.
     enough: Notify,
+    /// Only one [bulk command](license::Command::is_bulk) is in progress. Raft's thread applies them, and several in a row
+    /// would hold back the heartbeats until the lease expires.
+    bulk: sync::Mutex<()>,
     /// The number of batches since the start.
     sealed: AtomicU64,
     pub(super) confirmations: Confirmations,
@@ -139,6 +142,7 @@ impl Proposer {
             confirmations,
             queue: Mutex::default(),
             enough: Notify::new(),
+            bulk: sync::Mutex::default(),
             sealed: AtomicU64::new(0),
             stats: ProposerStats::default(),
         })
@@ -168,6 +172,13 @@ impl Proposer {
             std::mem::take(&mut queue.waiting)
         };
         reply_all(waiting, &ProposeError::Stopped { why: why.to_owned() });
+    }
+
+    async fn bulk_turn(&self) -> Result<sync::MutexGuard<'_, ()>, ProposeError> {
+        tokio::time::timeout(PROPOSE_TIMEOUT, self.bulk.lock()).await.map_err(|_| {
+            self.stats.refused_busy.fetch_add(1, Ordering::Relaxed);
+            ProposeError::Busy { retry_after_ms: 1_000 }
+        })
     }
 
     fn admit(self: &Arc<Self>, request: Request) -> Result<oneshot::Receiver<Reply>, ProposeError> {
@@ -420,6 +431,7 @@ pub(super) struct ProposerLedger(pub Arc<Proposer>);
 #[async_trait::async_trait]
 impl Ledger for ProposerLedger {
     async fn submit(&self, mut request: Request) -> Reply {
+        let _turn = if request.command.is_bulk() { Some(self.0.bulk_turn().await?) } else { None };
         request.command = match self.state().for_log(request.command) {
             Ok(command) => command,
             Err(refusal) => return Ok(Outcome::Refused(refusal)),

@@ -29,8 +29,8 @@ use tokio::time::Instant;
 /// After this many entries, the state is published and the callers are answered, even if there are more entries.
 const GROUP_ENTRIES: usize = 256;
 
-/// How long commands are applied before the other tasks of Raft's thread may run. A change of a group can take tens of
-/// milliseconds, so a batch of them would hold back the heartbeats until the lease expires.
+/// How long commands are applied before the other tasks of Raft's thread may run, so that a long row of entries
+/// does not hold back the heartbeats.
 const TIME_SLICE: Duration = Duration::from_millis(10);
 
 /// A write of the image takes milliseconds. After this time, it will never return.

@@ -82,6 +82,21 @@ async fn a_caller_that_is_polled_again_at_once_still_lets_others_join_its_batch(
     sim.end().await;
 }
 
+#[tokio::test]
+async fn changes_of_groups_take_turns_and_other_commands_pass_them() {
+    let sim = Sim::form(1, 3, &[3]).await;
+    let replica = sim.nodes[&sim.active().await].replica.clone();
+    let ledger = replica.ledger();
+    let batches = || replica.proposer_stats().batches.load(std::sync::atomic::Ordering::Relaxed);
+    let before = batches();
+    let changes = (0..16).map(|id| ledger.propose(0, "tester", Command::DeleteGroup { group: license::GroupId(id) }));
+    let other = async { ledger.propose(0, "tester", request_account("other")).await.map(|_| batches() - before) };
+    let (outcomes, ahead) = futures::future::try_join(futures::future::try_join_all(changes), other).await.unwrap();
+    assert_eq!(outcomes.len(), 16);
+    assert!(batches() - before >= 16 && ahead < 8, "{} batches, {ahead} before the other command", batches() - before);
+    sim.end().await;
+}
+
 /// The witness has the longest log, and the node that has written it is gone. Only the witness can
 /// win, and it must hand over.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -12,6 +12,21 @@ use crate::history::{AuditLine, check_access};
 use crate::server::CLOCK_JUMP;
 use crate::state::{Apply, Changes, Done, Outcome, RecordKey, State, TIME, UPKEEP, overridable};
 
+impl Command {
+    /// Whether it catches up on 10,000 records at once, which takes tens of milliseconds, and can come in large numbers.
+    #[must_use]
+    pub fn is_bulk(&self) -> bool {
+        matches!(
+            self.unconditional(),
+            Self::ChangeGroup { .. }
+                | Self::SetExternalMembers { .. }
+                | Self::DeleteGroup { .. }
+                | Self::ApplyRules { .. }
+                | Self::PassTime
+        )
+    }
+}
+
 impl State {
     /// Carries out `request` at `stamp`, and adds the changed records to `changes`. It is deterministic: equal states
     /// and arguments give equal states and outcomes. A refused command changes only what time changes, the memory of
@@ -47,16 +62,8 @@ impl State {
         apply.mark_instances();
         apply.lapse_instances();
         apply.expire_past_waits();
-        let is_bulk = matches!(
-            command,
-            Command::ChangeGroup { .. }
-                | Command::SetExternalMembers { .. }
-                | Command::DeleteGroup { .. }
-                | Command::ApplyRules { .. }
-                | Command::UseDataVersion { .. }
-                | Command::SetSettings { .. }
-                | Command::PassTime
-        );
+        let is_bulk =
+            command.is_bulk() || matches!(command, Command::UseDataVersion { .. } | Command::SetSettings { .. });
         let at_most = if is_bulk { BULK_PER_APPLY } else { MARKS_PER_APPLY };
         apply.regroup_instances(at_most);
         apply.charge_older_instances(at_most);
