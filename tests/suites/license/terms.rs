@@ -99,6 +99,50 @@ fn renewals_shrink_in_the_virtual_account_whose_raise_a_reduction_has_ended() {
 }
 
 #[test]
+fn a_placed_renewal_follows_a_change_in_the_middle_of_the_term() {
+    let subscription = |raise: &[Term], renewed| {
+        [&[term(2, 0, 30, 1)], raise, &[term(renewed, 30, 60, 1), term(renewed, 60, 90, 1)]].concat()
+    };
+    let (raise, ended) = (term(2, 10, 30, 1), term(2, 10, 20, 1));
+    let with_raise_in_lab = || {
+        let mut server = Server::selling(seats(), &[term(2, 0, 30, 1), raise.clone()]);
+        server.give_lab(2, Some(10));
+        server
+    };
+
+    let mut server = with_raise_in_lab();
+    server.terms(&subscription(std::slice::from_ref(&raise), 2));
+    assert_eq!([25, 30, 60].map(|on| server.shares(on)), [[2, 2], [0, 2], [0, 2]]);
+    server.terms(&subscription(std::slice::from_ref(&ended), 2));
+    assert_eq!([25, 30, 60].map(|on| server.shares(on)), [[2, 0]; 3], "Default keeps the licenses that remain");
+
+    let mut server = with_raise_in_lab();
+    server.terms(&subscription(std::slice::from_ref(&ended), 4));
+    server.terms(&subscription(&[ended, term(2, 25, 30, 1)], 4));
+    assert_eq!([25, 30, 60].map(|on| server.shares(on)), [[2, 2]; 3], "Lab keeps the second raise");
+}
+
+#[test]
+fn a_change_in_the_middle_of_the_term_undoes_no_transfer_of_the_renewal() {
+    for (renewed, changed, shares) in [(4, 4, [2, 2]), (2, 4, [0, 2]), (2, 1, [0, 2])] {
+        let mut server = Server::selling(seats(), &[term(2, 0, 30, 1), term(renewed, 30, 60, 1)]);
+        server.give_lab(2, Some(30));
+        server.terms(&[term(changed, 0, 30, 1), term(renewed, 30, 60, 1)]);
+        assert_eq!([server.shares(29), server.shares(30)], [[changed, 0], shares]);
+    }
+    // Other dates, and an order that was replayed after a restore of central.
+    for (changed, from) in
+        [([term(2, 0, 35, 1), term(2, 35, 65, 1)], 35), ([term(2, 0, 30, 9), term(2, 30, 60, 9)], 30)]
+    {
+        let mut server = Server::selling(seats(), &[term(2, 0, 30, 1), term(2, 30, 60, 1)]);
+        server.give_lab(2, None);
+        server.run(Command::transfer(server.base(), [server.vas[1], server.vas[0]], 2, Some(day(30))));
+        server.terms(&changed);
+        assert_eq!(server.shares(from), [2, 0], "{changed:?}");
+    }
+}
+
+#[test]
 fn a_resumed_subscription_returns_to_its_virtual_account_after_any_time() {
     let mut server = Server::selling(seats(), &[term(5, 0, 365, 1)]);
     server.give_lab(5, None);

@@ -1,6 +1,6 @@
 //! What terms add up to, and in which virtual account each one stays when central changes it.
 
-use super::renewals::follow_reduction;
+use super::renewals::{follow_previous_terms, follow_reduction};
 use super::{Billing, Bridge, Term, place_renewals};
 use crate::basics::Millis;
 use crate::state::{State, overridable};
@@ -124,10 +124,14 @@ pub(crate) fn share_terms(state: &State, mut held: Vec<Vec<Term>>, mut terms: Ve
     let known = recognize_known(&mut held, &mut terms);
     let replayed = recognize_replayed(&mut held, &mut terms, state.now());
     let kept = known.into_iter().zip(replayed).map(|(known, replayed)| normal([known, replayed].concat()));
-    let mut places = place_renewals(state, kept.collect(), terms, Bridge::MayOverlap);
+    let kept: Vec<_> = kept.collect();
+    let mut places = place_renewals(state, kept.clone(), terms, Bridge::MayOverlap);
     let lost = held.iter().flatten().filter(|term| term.quantity > 0 && term.series != 0);
     for (series, start) in lost.map(|term| (term.series, term.start)).collect::<BTreeSet<_>>() {
         follow_reduction(&before, &mut places, series, start);
+    }
+    if state.is_upgraded() {
+        follow_previous_terms(&before, &kept, &mut places, state.now());
     }
     places
 }

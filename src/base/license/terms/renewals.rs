@@ -8,6 +8,7 @@ use super::{RENEWAL_GAP, Term, normal};
 use crate::basics::Millis;
 use crate::state::{State, overridable};
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 
 const NEVER: Millis = Millis(u64::MAX);
 
@@ -150,6 +151,76 @@ pub(super) fn follow_reduction(before: &[Vec<Term>], places: &mut [Vec<Term>], s
     }
     for terms in places {
         *terms = normal(std::mem::take(terms));
+    }
+}
+
+/// What a place has of a series just before one of its terms starts, and from then on.
+#[derive(Clone, Copy)]
+struct Handover {
+    previous: u64,
+    next: u64,
+}
+
+impl Handover {
+    fn of(places: &[Vec<Term>], series: u64, start: Millis) -> Vec<Self> {
+        let earlier = places.iter().flatten().filter(|term| term.series == series && term.start < start);
+        let last_moment = earlier.map(|term| Millis(end(term).min(start).0.saturating_sub(1))).max();
+        let quantity = |terms: &[Term], at: Millis| -> u64 {
+            terms.iter().filter(|term| term.series == series && term.in_force(at)).map(|term| term.quantity).sum()
+        };
+        let handover = |terms: &Vec<Term>| Self {
+            previous: last_moment.map_or(0, |at| quantity(terms, at)),
+            next: quantity(terms, start),
+        };
+        places.iter().map(handover).collect()
+    }
+
+    const fn lost(self) -> u64 {
+        self.previous.saturating_sub(self.next)
+    }
+
+    const fn gained(self) -> u64 {
+        self.next.saturating_sub(self.previous)
+    }
+
+    /// How many licenses change their place.
+    fn moving(all: &[Self]) -> u64 {
+        all.iter().map(|one| one.lost()).sum::<u64>().min(all.iter().map(|one| one.gained()).sum())
+    }
+}
+
+/// Divides the future renewals again where a change since `before` has separated them from their previous terms. An
+/// administrator may have transferred a renewal, so only the last place and those whose previous term has shrunk give
+/// any away. A term that was `kept` with another series or start stays, because its past cannot be compared.
+pub(super) fn follow_previous_terms(before: &[Vec<Term>], kept: &[Vec<Term>], places: &mut [Vec<Term>], now: Millis) {
+    if places.len() < 2 || *places == *before {
+        return;
+    }
+    let starts = |places: &[Vec<Term>]| {
+        let future = places.iter().flatten().filter(|term| term.series != 0 && term.start > now);
+        future.map(|term| (term.series, term.start)).collect::<BTreeSet<_>>()
+    };
+    let renamed = &starts(kept) - &starts(before);
+    for (series, start) in &starts(places) - &renamed {
+        let old = Handover::of(before, series, start);
+        let new = Handover::of(places, series, start);
+        let mut wanted = Handover::moving(&new).saturating_sub(Handover::moving(&old));
+        let mut taken = Vec::new();
+        for (place, terms) in places.iter_mut().enumerate().rev() {
+            let shrunk = old[place].previous.saturating_sub(new[place].previous);
+            let mut spare = if place + 1 == new.len() { new[place].gained() } else { new[place].gained().min(shrunk) };
+            for term in terms.iter_mut().filter(|term| term.series == series && term.start == start) {
+                let part = term.take(&mut wanted.min(spare));
+                wanted -= part.quantity;
+                spare -= part.quantity;
+                taken.push(part);
+            }
+        }
+        for (terms, handover) in places.iter_mut().zip(new) {
+            let mut lost = handover.lost();
+            terms.extend(taken.iter_mut().map(|term| term.take(&mut lost)));
+            *terms = normal(std::mem::take(terms));
+        }
     }
 }
 
