@@ -315,6 +315,40 @@ fn the_grace_of_a_refund_counts_from_the_refund() {
 }
 
 #[test]
+fn a_transfer_carries_no_license_past_its_refund() {
+    for (refunded, transferred, stop) in [(10, 5, 10), (20, 5, 20), (4, 5, 5), (50, 5, 35)] {
+        let kept = term(2, 0, 300, 2);
+        let mut server = Server::selling(limited(30), &[term(5, 0, 300, 1), kept.clone()]);
+        assert_eq!([server.ask(0, 2), server.ask(1, 5)], [(2, None), (5, None)]);
+        server.now = day(transferred).0;
+        server.give_lab(7, None);
+        let end = day(refunded);
+        let ends = vec![TermEnd { series: 1, end, grace_until: Some(end), is_suspended: false, is_replaced: false }];
+        let sold = Entitlement { policy: limited(30), ..entitlement("BASE", vec![term(5, 0, refunded, 1), kept]) };
+        let Outcome::SyncBegun { seq } = server.run(Command::BeginSync { account: server.account }) else { panic!() };
+        let response = with_term_ends([("BASE".into(), ends)].into(), complete(server.account, seq, vec![sold]));
+        assert_eq!(server.run(response), Outcome::Done);
+        if stop > transferred {
+            assert_eq!(server.dates(1, 5)[1], Some(day(stop)), "refunded on day {refunded}");
+        }
+        server.now = day(stop).0;
+        assert_eq!(server.ask(1, 5).0, 0, "refunded on day {refunded}");
+        if stop < 35 {
+            assert_eq!(server.dates(0, 2)[1], Some(day(35)), "what the account still has keeps its grace period");
+        }
+    }
+}
+
+#[test]
+fn an_order_that_central_has_lost_keeps_its_grace_period() {
+    let mut server = Server::selling(limited(30), &[term(5, 0, 300, 1), term(5, 0, 300, 2)]);
+    server.ask(0, 10);
+    server.now = day(5).0;
+    server.terms(&[term(5, 0, 300, 1)]);
+    assert_eq!(server.dates(0, 10)[1], Some(day(35)));
+}
+
+#[test]
 fn a_renewal_that_was_cancelled_before_its_start_adds_no_grace() {
     let mut server = Server::selling(limited(7), &[term(5, 0, 10, 1), term(5, 10, 300, 1)]);
     server.ask(0, 5);

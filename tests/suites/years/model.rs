@@ -255,15 +255,18 @@ impl Model {
         stops.filter(|stop| self.graced_balance(&started, place, tag, *stop) < 0).min().unwrap_or(latest)
     }
 
-    /// "If a transfer causes a shortage, the grace period starts at the transfer. It does not outlast a final end of the
-    /// account's last term."
+    /// "A shortage after a transfer gets a grace period too, which starts at the transfer." "They can use no more than the whole
+    /// account still has, so a refund can stop them earlier."
     fn is_in_grace(&self, place: usize, tag: Tag) -> bool {
         let can_cover = |part: &&Part| part.tag == tag || tag == BASE && self.related(part.tag, tag);
         let started = self.plan.0.iter().filter(can_cover).filter(|part| part.start <= self.now);
         let last_term = started.max_by_key(|part| (part.end, part.final_end));
         let final_end = last_term.map_or(NEVER, |part| part.final_end);
+        let covering = TAGS.into_iter().filter(|other| *other == tag || tag == BASE && self.related(other, tag));
+        let usable = covering.map(|other| self.plan.usable(&[0, 1, 2], other, self.grace[tag], self.now));
+        let is_in_account = usable.max() >= Some(self.sum(place, tag, booked));
         let transferred = match self.transferred_in_use.get(&(place, tag)) {
-            Some((at, held)) if self.now < final_end.min(at + self.grace[tag]) => *held as i64,
+            Some((at, held)) if is_in_account && self.now < final_end.min(at + self.grace[tag]) => *held as i64,
             _ => 0,
         };
         self.graced_balance(&self.plan, place, tag, self.now) + transferred >= 0

@@ -135,6 +135,19 @@ impl State {
         last_term.map_or(stop, |last| last.stop.min(stop))
     }
 
+    /// The same for a holder with this rank in a pool with an excess. A transfer must not carry licenses past their refund.
+    /// Overage was never purchased, so a refund does not concern it.
+    fn stop_of_excess(&self, pool: &Pool, license: &License, rank: u64, since: Millis) -> Millis {
+        let stop = self.stop_after(license, since);
+        if !self.is_upgraded() || pool.excess.is_none() {
+            return stop;
+        }
+        // The server may learn of a refund only after the transfer.
+        let period = Millis(since.0.saturating_sub(license.policy.grace()))..stop;
+        let runs_out = self.account_runs_out(license, rank.saturating_sub(pool.over_used), period);
+        runs_out.map_or(stop, |end| end.max(since).min(stop))
+    }
+
     /// When the grace of a holder with this rank is over. `None`: never.
     pub(crate) fn grace_ends(&self, va: VirtualAccountId, license: &License, rank: u64) -> Option<Millis> {
         overridable!(self, grace_ends(self, va, license, rank));
@@ -149,19 +162,19 @@ impl State {
             Cover::Never => None,
         };
         let pool = self.pool(va, license.id);
-        let by_excess =
-            pool.and_then(|pool| pool.excess).and_then(|excess| self.excess_stop(va, license, rank, excess));
+        let by_excess = pool.and_then(|pool| self.excess_stop(pool, license, rank));
         let since = || pool.and_then(|pool| pool.out_of_compliance_since).unwrap_or(self.meta.expiry);
         Some(by_terms.max(by_excess).unwrap_or_else(|| self.stop_after(license, since())))
     }
 
     /// Until when a holder with this rank is covered by the terms together with the excess.
-    fn excess_stop(&self, va: VirtualAccountId, license: &License, rank: u64, excess: Excess) -> Option<Millis> {
-        let stop = self.stop_after(license, excess.since);
-        if rank <= excess.quantity || license.policy.over_use == OverUse::Allow {
+    fn excess_stop(&self, pool: &Pool, license: &License, rank: u64) -> Option<Millis> {
+        let Excess { quantity, since } = pool.excess?;
+        let stop = self.stop_of_excess(pool, license, rank, since);
+        if rank <= quantity || license.policy.over_use == OverUse::Allow {
             return Some(stop);
         }
-        match self.cover(va, license, rank - excess.quantity, OverUse::Refuse) {
+        match self.cover(pool.va, license, rank - quantity, OverUse::Refuse) {
             Cover::Always => Some(stop),
             Cover::Until(lapse) => Some(lapse.stop.min(stop)),
             Cover::Never => None,
@@ -186,7 +199,7 @@ impl State {
         let by_terms = self.shortage_lapse(pool).map(|lapse| lapse.stop);
         // Products that have over-used the license have their own date.
         let is_transferred = pool.excess.is_some_and(|excess| excess.quantity > pool.over_used);
-        let by_date = || self.stop_after(license, since);
+        let by_date = || self.stop_of_excess(pool, license, pool.in_use, since);
         by_terms.map_or_else(by_date, |stop| if is_transferred { stop.min(by_date()) } else { stop })
     }
 

@@ -8,6 +8,8 @@ use crate::basics::{Cause, Denial, LicenseId, Millis, VirtualAccountId};
 use crate::state::{State, overridable};
 use crate::terms::{License, OverUse, Term, TermEnd, next_change, quantity_at};
 use smallvec::SmallVec;
+use std::collections::BTreeSet;
+use std::ops::Range;
 
 /// Whether the terms of a pool are enough for a rank, and the last and the next time at which they stop being enough.
 pub(crate) struct Coverage {
@@ -52,14 +54,7 @@ impl<'a> Extended<'a> {
 
     /// The most that the terms which are usable after `time` have given together. A renewal does not add to that.
     pub fn peak(self, time: Millis) -> u64 {
-        let mut all = SmallVec::<_, 8>::from_iter(self.usable_after(time).flat_map(steps));
-        // At the same moment, an end sorts before a start.
-        all.sort_unstable();
-        let quantities = all.into_iter().scan(0, |quantity: &mut i64, (_, change)| {
-            *quantity += change;
-            Some(*quantity)
-        });
-        quantities.max().unwrap_or(0).max(0).unsigned_abs()
+        peak(self.usable_after(time))
     }
 
     /// What these terms gave just before `end`.
@@ -173,6 +168,18 @@ impl Pool {
 fn steps(term: &Term) -> impl Iterator<Item = (Millis, i64)> {
     let quantity = term.quantity.cast_signed();
     [(term.start, quantity)].into_iter().chain(term.end.map(|end| (end, -quantity)))
+}
+
+/// The most that these terms give together.
+fn peak<'a>(terms: impl Iterator<Item = &'a Term>) -> u64 {
+    let mut all = SmallVec::<_, 8>::from_iter(terms.flat_map(steps));
+    // At the same moment, an end sorts before a start.
+    all.sort_unstable();
+    let quantities = all.into_iter().scan(0, |quantity: &mut i64, (_, change)| {
+        *quantity += change;
+        Some(*quantity)
+    });
+    quantities.max().unwrap_or(0).max(0).unsigned_abs()
 }
 
 impl State {
@@ -318,6 +325,28 @@ impl State {
             }
         }
         Some(last)
+    }
+
+    /// When the extended terms of the whole account stop covering `count` within `period`, or have stopped. `None` also if
+    /// no end of a term explains a lack, as after central has lost an order.
+    pub(crate) fn account_runs_out(&self, license: &License, count: u64, period: Range<Millis>) -> Option<Millis> {
+        let rule = license.policy.over_use;
+        if rule == OverUse::Allow {
+            return None;
+        }
+        let pools = Vec::from_iter(self.account_pools(license));
+        let terms = |time| pools.iter().map(move |pool| self.extended(pool, license.policy.grace(), time));
+        let is_covered = |time| {
+            let usable = peak(terms(time).flat_map(|terms| terms.usable_after(time)));
+            usable.saturating_add(rule.beyond(usable).unwrap_or(0)) >= count
+        };
+        let now = self.meta.expiry;
+        let lapses = terms(period.end).flat_map(|terms| terms.lapses_after(period.start));
+        let stops = BTreeSet::from_iter(lapses.map(|lapse| lapse.stop).filter(|stop| *stop < period.end));
+        if is_covered(now) {
+            return stops.range(now..).copied().find(|stop| !is_covered(*stop));
+        }
+        stops.range(..=now).copied().rfind(|stop| is_covered(Millis(stop.0 - 1)))
     }
 
     /// When products stop under a policy that allows overage and sets no grace period. Overage is granted in any virtual
