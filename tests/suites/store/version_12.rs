@@ -3,7 +3,7 @@
 mod counting;
 
 use super::results::Requests;
-use fixtures::rig::{Rig, authorize, complete, create_token, entitlement, perpetual, register, sealed};
+use fixtures::rig::{Rig, authorize, complete, create_token, entitlement, perpetual, register, sealed, with_term_ends};
 use fixtures::workloads::JobPool;
 use license::*;
 
@@ -49,7 +49,41 @@ pub fn requests() -> Vec<Requests> {
     named_users(&mut server);
     recovery_codes(&mut server);
     wrong_time(&mut server);
-    vec![server.requests, defaults(11).requests, upgrade_with_a_product(), counting::requests()]
+    vec![server.requests, defaults(11).requests, upgrade_with_a_product(), counting::requests(), reduction()]
+}
+
+/// A product goes on after a transfer of its licenses, until a reduction ends half of them. The renewal follows the rest.
+fn reduction() -> Requests {
+    let mut server = defaults(12);
+    let Instance { id: instance, va, .. } = *server.state.instances(None).next().unwrap();
+    let account = server.state.virtual_account(va).unwrap().account;
+    let start = server.state.now();
+    let day = |n: u64| start.plus(n * Millis::DAY);
+    let term = |from, to| Term { start: day(from), end: Some(day(to)), series: 1, ..perpetual(2) };
+    let sell = |server: &mut Server, raise: Term, ends: Vec<TermEnd>| {
+        let policy = Policy { over_use: OverUse::Refuse, grace_days: Some(20), ..Policy::default() };
+        let sold = Entitlement { policy, ..entitlement("MOVED", vec![term(0, 30), raise, term(30, 60)]) };
+        let Outcome::SyncBegun { seq } = server.run(Command::BeginSync { account }) else { panic!() };
+        server.run(with_term_ends([("MOVED".into(), ends)].into(), complete(account, seq, vec![sold])));
+    };
+    let request = |number| {
+        let action = authorize(&[("MOVED", 4)]);
+        Command::Numbered { instance, number, digest: [9; 32], action, sender: Sender::default() }
+    };
+    sell(&mut server, term(1, 30), Vec::new());
+    server.run_at(day(1), request(5));
+    let Outcome::Created(lab) = server.run(Command::CreateVirtualAccount { account, name: "Lab".into() }) else {
+        panic!()
+    };
+    let license = server.state.license_by_tag(account, "MOVED").unwrap().id;
+    server.run(Command::transfer(license, [va, VirtualAccountId(lab)], 2, Some(day(30))));
+    server.run(Command::transfer(license, [va, VirtualAccountId(lab)], 2, Some(day(1))));
+    let end = TermEnd { series: 1, end: day(5), grace_until: Some(day(5)), is_suspended: false, is_replaced: false };
+    sell(&mut server, term(1, 5), vec![end]);
+    let Outcome::Authorized(authorization) = server.run(request(6)) else { panic!() };
+    assert_eq!(authorization.licenses[0].valid_until, Some(day(5)));
+    assert_eq!(server.state.pool(va, license).unwrap().purchased_at(day(30)), 2);
+    server.requests
 }
 
 /// The chargeback must take in a product from before the upgrade.
