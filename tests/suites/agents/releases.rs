@@ -2,11 +2,11 @@
 
 use super::need_sdks;
 use super::pins::{AGENTS, all_ok, driver};
-use testkit::pins::{FIRST_DAY, RELEASES, Site};
+use testkit::pins::{FIRST_DAY, Release, Site};
 use testkit::program;
 
 fn last_release() -> std::path::PathBuf {
-    testkit::release(RELEASES.last().unwrap().commit)
+    testkit::release(Release::previous().commit)
 }
 
 /// A site with this server, and a connection string for jobs.

@@ -83,7 +83,7 @@ fn one_command_at_a_time_uses_borrowed_seats() {
 
 #[test]
 fn the_last_release_refuses_a_run_and_registers_its_directory() {
-    let mut site = Site::new(&testkit::release(Release::last().commit));
+    let mut site = Site::new(&testkit::release(Release::previous().commit));
     site.play(FIRST_DAY);
     let mut jobs = with_plain_token(site);
     for _ in 0..2 {

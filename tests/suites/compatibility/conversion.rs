@@ -4,14 +4,10 @@ use super::{data, story};
 use std::process::Command;
 use testkit::pins::{Facts, NODES, Release, Site, broken, versions};
 
-fn is_converted(release: &Release) -> bool {
-    release.commit != Release::last().commit
-}
-
 /// Starts central and these nodes of a pinned site, and waits until the primary serves.
 pub fn start(site: &mut Site, release: &Release, nodes: &[&str]) {
     site.play(&format!("start central {}", nodes.join(" ")));
-    if is_converted(release) {
+    if release.is_converted() {
         site.play("retry ha promote --yes\nuntil vip.holder=primary-node ha status");
     } else {
         story::activate(site, NODES[0]);
@@ -20,7 +16,7 @@ pub fn start(site: &mut Site, release: &Release, nodes: &[&str]) {
 
 /// Lets the other nodes join the converted one.
 pub fn pair_again(site: &mut Site, release: &Release, nodes: &[&str]) {
-    if !is_converted(release) {
+    if !release.is_converted() {
         return;
     }
     for node in &nodes[1..] {
@@ -36,7 +32,7 @@ pub fn pair_again(site: &mut Site, release: &Release, nodes: &[&str]) {
 #[track_caller]
 pub fn holds(release: &Release, pin: &str, today: &Facts) {
     let mut pinned = release.facts(pin);
-    if is_converted(release) {
+    if release.is_converted() {
         pinned = pinned.into_iter().filter_map(after_conversion).collect();
     }
     if pin == "shown-pair.txt" {
@@ -72,8 +68,9 @@ fn site_of_0_6_0(name: &str) -> (&'static Release, Site) {
 }
 
 #[test]
-fn only_the_data_of_the_last_release_runs_without_a_conversion() {
-    assert_eq!(license::OLDEST_DATA_VERSION, versions::last_released());
+fn only_data_that_is_older_than_the_previous_release_is_converted() {
+    let row = versions::table().into_iter().find(|row| row.commit == Some(Release::previous().commit));
+    assert_eq!(row.unwrap().data_version, Some(license::OLDEST_DATA_VERSION));
 }
 
 #[test]

@@ -6,7 +6,7 @@ use testkit::wait::until;
 
 /// A running site, and when its upgrade finishes.
 fn upgraded() -> (Site, String) {
-    let mut site = Site::unpack(testkit::program().as_ref(), &story::pinned(Release::last()));
+    let mut site = Site::unpack(testkit::program().as_ref(), &story::pinned(Release::previous()));
     story::start(&mut site);
     site.play("settings set upgrade-days 2");
     let mut finishes = None;

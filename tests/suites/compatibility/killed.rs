@@ -57,8 +57,7 @@ fn assert_recovers(mut site: Site, release: &Release) {
         assert!(recovered.is_some(), "`{command}` of {}\npinned: {rows}\ntoday: {today}", release.name);
     }
 
-    // The data of the last release needs no conversion.
-    if release.commit != Release::last().commit {
+    if release.is_converted() {
         site.play("until upgrade=null ha status\nkept = ha set-aside list\nstop primary-node");
         let original = site.path(&site.fill("primary-node/set-aside/$kept.0.name/raft"));
         assert_eq!(last_log_index(&original), last_index, "the original of {}", release.name);

@@ -50,7 +50,7 @@ fn replace(site: &mut Site, node: &str, program: &Path, product: &Path) {
 #[test]
 #[ignore = "long: restarts each node, and works after each step"]
 fn a_cluster_of_the_last_release_is_updated_node_by_node() {
-    let release = Release::last();
+    let release = Release::previous();
     let [old, new] =
         [testkit::release(release.commit), testkit::program().into()].map(|path| path.canonicalize().unwrap());
     let (mut site, mut round) = (Site::unpack(&old, &story::pinned(release)), 0);

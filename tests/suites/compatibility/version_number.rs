@@ -1,7 +1,7 @@
 //! Each minor version has exactly one set of data formats, so the manual can name a version instead of a build.
 
 use std::fs;
-use testkit::pins::{RELEASES, versions};
+use testkit::pins::{Release, versions};
 
 #[test]
 fn the_minor_version_rises_with_each_data_format() {
@@ -35,11 +35,7 @@ fn the_previous_minor_version_is_released_and_pinned() {
     let row = versions::table().into_iter().rfind(|row| row.version.starts_with(&prefix));
     let row = row.unwrap_or_else(|| panic!("the table in docs/upgrade.md lacks version {major}.{minor}"));
     let commit = row.commit.unwrap_or_else(|| panic!("docs/upgrade.md must name one commit for {}", row.version));
-    assert!(
-        RELEASES.iter().any(|release| release.commit == commit),
-        "{} ({commit}) has no pin; tests/support/testkit/pins.rs says how pins are made",
-        row.version
-    );
+    assert_eq!(Release::previous().commit, commit, "tests/support/testkit/pins.rs must name {}", row.version);
     let formats = fs::read_to_string(format!("tests/data/golden/formats-{major}.{minor}.txt")).unwrap();
     let listed = format!("data format version {}\n", row.data_version.unwrap());
     assert!(formats.starts_with(&listed), "the table has another data format for {} than {formats}", row.version);

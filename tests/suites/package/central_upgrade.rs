@@ -5,7 +5,7 @@ use testkit::pins::{Release, Site};
 
 #[test]
 fn a_running_older_central_is_backed_up_and_its_root_key_starts_a_new_one() {
-    let mut site = Site::new(&testkit::release(Release::last().commit));
+    let mut site = Site::new(&testkit::release(Release::previous().commit));
     site.play(
         "write passphrase.txt correct horse battery staple
          central init --name Vendor --root-key root-key.pem
@@ -32,7 +32,7 @@ fn a_running_older_central_is_backed_up_and_its_root_key_starts_a_new_one() {
 /// The two releases may have different versions of redb, and a kill leaves a file that redb must repair.
 #[test]
 fn each_release_reads_the_store_of_the_other_after_a_kill() {
-    let older = testkit::release(Release::last().commit);
+    let older = testkit::release(Release::previous().commit);
     let mut site = Site::new(&older);
     site.play("central init --name Vendor\nstart central\ncentral customer create Before\nkill central");
     site.program = testkit::program().into();

@@ -59,7 +59,7 @@ mod simulation {
     #[test]
     #[ignore = "long: builds the last release from git"]
     fn a_pair_stays_safe_during_an_upgrade() {
-        let older = testkit::release(testkit::pins::RELEASES.last().unwrap().commit);
+        let older = testkit::release(testkit::pins::Release::previous().commit);
         let setup = format!("--pair=tiebreaker --fence=false --older={}", older.display());
         for episode in ["flapping", "lasting-fault", "suspended-leader"] {
             simulate(&format!("1 --seeds=4 --episodes=2 --episode={episode} {setup}"));

@@ -306,7 +306,7 @@ async fn the_whole_log_of_the_last_release_gives_the_bytes_of_its_image() {
     for has_image in [true, false] {
         let dir = tempfile::tempdir().unwrap();
         let mut unpack = std::process::Command::new("tar");
-        unpack.args(["--no-same-owner", "-xzf"]).arg(testkit::pins::Release::last().file("killed.tar.gz"));
+        unpack.args(["--no-same-owner", "-xzf"]).arg(testkit::pins::Release::previous().file("killed.tar.gz"));
         assert!(unpack.arg("-C").arg(dir.path()).status().unwrap().success());
         let store = dir.path().join("primary-node/raft");
         if !has_image {

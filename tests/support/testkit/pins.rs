@@ -26,7 +26,11 @@ pub struct Release {
     introduces: &'static [&'static str],
 }
 
-/// Oldest first. `tests/run` reads the commits from here.
+/// The last release before today's minor version. A cluster is upgraded from it node by node. `tests/runner` reads it
+/// from here.
+const PREVIOUS: &str = "2487c5e9";
+
+/// Oldest first.
 pub const RELEASES: &[Release] = &[
     Release { name: "0.1", commit: "2a76b35", introduces: &[] },
     Release { name: "ac8f484f", commit: "ac8f484f", introduces: &["shown-jobs.txt", "shown-sales.txt"] },
@@ -46,6 +50,15 @@ const AND: &str = " & ";
 impl Release {
     pub fn last() -> &'static Self {
         &RELEASES[RELEASES.len() - 1]
+    }
+
+    pub fn previous() -> &'static Self {
+        Self::named(PREVIOUS)
+    }
+
+    /// Whether it is older than [`PREVIOUS`], so that today's program converts its data.
+    pub fn is_converted(&self) -> bool {
+        RELEASES.iter().take_while(|release| release.name != PREVIOUS).any(|release| release.name == self.name)
     }
 
     pub fn named(name: &str) -> &'static Self {

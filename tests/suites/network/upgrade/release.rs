@@ -15,7 +15,7 @@ const ROLLING: &str = "Upgrade a cluster";
 const SYNC: &[&str] = &["sync", "now", "--account", "TEST-1"];
 
 fn release() -> PathBuf {
-    testkit::release(Release::last().commit)
+    testkit::release(Release::previous().commit)
 }
 
 /// The witness, the standby and the active node of a normal cluster.

@@ -34,7 +34,7 @@ fn words(line: &str) -> Vec<&str> {
 
 #[test]
 fn two_vendors_share_a_cluster_through_an_upgrade_a_failover_and_a_restore() {
-    let old = testkit::release(Release::last().commit);
+    let old = testkit::release(Release::previous().commit);
     let mut site = Site { cluster: cluster_of(&old, ALL), node: PRIMARY, environment: Vec::new() };
     site.cluster.licensed_for(&[("BASE", "Base", 10)]);
     site.environment.push(("LICRAFT_CONNECTION".into(), text(&site.json("token create"), "connection")));
