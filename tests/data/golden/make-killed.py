@@ -124,10 +124,6 @@ class Site:
             raise Failed(f"{words}: {error.decode()}")
         return json.loads(output or "null")
 
-    def has(self, command, word=""):
-        process = self.spawn(f"{command} --help", subprocess.PIPE)
-        return word in process.communicate()[0].decode() and process.returncode == 0
-
     def start_node(self):
         with (self.directory / "run/node.log").open("w") as log:
             self.node = self.spawn(f"node --config {NODE}.toml", log)
@@ -158,27 +154,21 @@ def set_up(site, host):
     )
     site.start_node()
     customer = "--smart-account Example --virtual-account Headquarters"
-    overage = "--overage" if site.has("central entitle", "--overage") else "--over-use"
-    perpetual = "--perpetual" if site.has("central entitle", "--perpetual") else ""
-    floating = f"{overage} refuse --lease 3600 --borrow 7 {perpetual}"
+    floating = "--overage refuse --lease 3600 --borrow 7 --perpetual"
     site.run("central init --name Example-Vendor --root-key root-key.pem")
-    site.run("central account create Example --virtual-account Headquarters")
-    site.run(f"central entitle {customer} --license BASE --name Base --quantity 100 {perpetual}")
+    site.run("central customer create Example --virtual-account Headquarters")
+    site.run(f"central entitle {customer} --license BASE --name Base --quantity 100 --perpetual")
     site.run(f"central entitle {customer} --license SEAT --name Seat --quantity 8 {floating}")
     site.run(f"central entitle {customer} --license SOLVER --name Solver --quantity 5 {floating}")
     site.run("init --password-file password.txt")
-    site.run("settings set vendor-root @central/vendor-root.pem")
-    code = site.run(f"central registration create {customer}")["code"]
-    site.run(f"account request TEST {customer} --code {code} --requested-by admin")
-    site.run("account approve TEST")
-    respond = "central respond" if site.has("central respond") else "central answer"
-    for name in ["registration", "first"]:
-        site.run(f"sync export-request {name}.request --account TEST")
-        site.run(f"{respond} {name}.request {name}.response")
-        site.run(f"sync import-response {name}.response")
+    site.run("central settings set public-host central.example.com")
+    invitation = site.run("central invite Example --virtual-account Headquarters")["invitation"]
+    request = site.run(f"connect {invitation} --account TEST --offline --yes")["requestFile"]
+    site.run(f"central respond {request} first.response")
+    site.run("sync import-response first.response")
     site.run("virtual-account create Lab --account TEST")
     site.run("license transfer Base --from Default --to Lab --quantity 10")
-    site.run("seat reserve Seat night-shift 2 --account TEST --virtual-account Default")
+    site.run("rules reserve Seat night-shift 2 --account TEST --virtual-account Default")
 
 
 def create_token(site, options):
@@ -216,9 +206,7 @@ def kill_under_load(site):
     register(site, token, "desk", "--user ann --label night-shift")
     register(site, token, "laptop", "--user bob")
     site.run("agent request --dir desk --license SEAT=3")
-    jobs = None
-    if site.has("seat queue"):
-        jobs = create_token(site, "--virtual-account Default --description jobs --ephemeral")
+    jobs = create_token(site, "--virtual-account Default --description jobs --ephemeral")
 
     def image_times():
         return [file.stat().st_mtime_ns for file in site.files("image/*/db")]
@@ -238,14 +226,13 @@ def kill_under_load(site):
             tail_start = time.monotonic()
             site.run(f"virtual-account create {MARKER} --account TEST")
             site.run("agent request --dir laptop --license SEAT=1 --borrow 3")
-            site.run("seat cap Seat ann 3 --account TEST --virtual-account Default")
-            if jobs:
-                start_job("carol", 1, "/bin/true").wait(PATIENCE)
-                start_job("dave", 2, "/bin/sleep 600")
-                until("a running job", lambda: len(site.run("seat list --license Seat")) == 3)
-                start_job("eve", 3, "/bin/true")
-                start_job("joe", 4, "/bin/true")
-                until("two waiters", lambda: len(site.run("seat queue")) == 2)
+            site.run("rules cap Seat ann 3 --account TEST --virtual-account Default")
+            start_job("carol", 1, "/bin/true").wait(PATIENCE)
+            start_job("dave", 2, "/bin/sleep 600")
+            until("a running job", lambda: len(site.run("seat list --license Seat")) == 3)
+            start_job("eve", 3, "/bin/true")
+            start_job("joe", 4, "/bin/true")
+            until("two waiters", lambda: len(site.run("seat queue")) == 2)
             time.sleep(max(0, tail_start + 3 - time.monotonic()))
             for load in loads:
                 if load.done():
@@ -299,8 +286,7 @@ def shown(site):
     until("the replay", lambda: MARKER in str(site.run("virtual-account list")))
     lines = []
     for command, fields in FIELDS.items():
-        if site.has(command):
-            lines += [f"{command}: {json.dumps(row)}\n" for row in reduced(site.run(command), fields.split())]
+        lines += [f"{command}: {json.dumps(row)}\n" for row in reduced(site.run(command), fields.split())]
     return "".join(sorted(lines))
 
 
