@@ -177,9 +177,8 @@ impl ConfigError {
 
 impl fmt::Display for ConfigError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match &self.path {
-            Some(path) => write!(f, "{} is not a valid configuration file: ", path.display())?,
-            None => write!(f, "not a valid configuration file: ")?,
+        if let Some(path) = &self.path {
+            write!(f, "{} is not a valid configuration file: ", path.display())?;
         }
         write!(f, "{}", self.problems.join("; "))
     }
@@ -281,8 +280,10 @@ impl Config {
         let address = file.address.or_else(|| known(&file.data_dir()));
         let address = address.map_or_else(own_address, Ok).map_err(|error| {
             let why = format!("this host has no default route from which to detect its address ({error})");
-            let what =
-                "add `address = \"10.0.0.5\"` to the configuration file, with the address that the other nodes reach";
+            let what = format!(
+                "write `address = \"10.0.0.5\"` into the configuration file ({DEFAULT_FILE} by default), with the address \
+                 that the other nodes reach"
+            );
             ConfigError { path: None, problems: vec![format!("{why}: {what}")] }
         })?;
         let (config, mut problems) = file.complete(address);
