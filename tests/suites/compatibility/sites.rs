@@ -50,3 +50,9 @@ fn the_pair_of_a_release_shows_the_same_and_goes_on() {
 fn the_hosting_server_of_a_release_shows_the_same_and_goes_on() {
     shows_the_same_and_goes_on("hosting", &NODES[..1], "\"bob\"");
 }
+
+/// It has named users, license files, and users of central with roles.
+#[test]
+fn the_named_users_and_license_files_of_a_release_show_the_same_and_go_on() {
+    shows_the_same_and_goes_on("selling", &NODES[..1], "\"bob\"");
+}

@@ -38,6 +38,7 @@ pub const RELEASES: &[Release] = &[
     Release { name: "32ffe58e", commit: "32ffe58e", introduces: &["pair.tar.gz"] },
     Release { name: "7dbed239", commit: "7dbed239", introduces: &["hosting.tar.gz", "dotnet agent"] },
     Release { name: "2487c5e9", commit: "2487c5e9", introduces: &[] },
+    Release { name: "173bcf53", commit: "173bcf53", introduces: &["selling.tar.gz"] },
 ];
 
 pub type Facts = BTreeSet<String>;
