@@ -57,7 +57,7 @@ impl Release {
         Self::named(PREVIOUS)
     }
 
-    /// Whether it is older than [`PREVIOUS`], so that today's program converts its data.
+    /// Whether it is older than [`Self::previous`], so that today's program converts its data.
     pub fn is_converted(&self) -> bool {
         RELEASES.iter().take_while(|release| release.name != PREVIOUS).any(|release| release.name == self.name)
     }
