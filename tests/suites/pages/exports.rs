@@ -169,7 +169,7 @@ async fn exports_take_little_memory() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: two million rows; CI runs `exports_take_little_memory` with a part of them"]
 async fn exports_take_little_memory_at_the_limits() {
-    exports_stay_under(144, Rows::LIMITS).await;
+    exports_stay_under(128, Rows::LIMITS).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
