@@ -4,7 +4,7 @@ use super::rig::{Product, Rig, counts, purchase, time};
 use super::{DAY, HOUR, START};
 use agent::Call;
 use central::admin::{ChangeOrder, Day, Grace, NewLine, OrderAction, PolicyChange, RenewOrder};
-use license::{Millis, OverUse};
+use license::{Command, Millis, OverUse};
 
 fn line(tag: &str, quantity: u64, days: Option<u64>, grace: u64) -> NewLine {
     let (over_use, grace_days) = (Some(OverUse::Refuse), Some(Grace::Days(grace)));
@@ -28,8 +28,26 @@ impl Rig {
         self.synchronize();
     }
 
+    /// Moves one `PRO` out of the first virtual account, now or from a day on.
+    fn hand_over(&self, to: usize, from_day: Option<u64>) {
+        let start = from_day.map(|day| Millis(START + day * DAY));
+        self.ledger.must(Command::transfer(self.license("PRO"), [self.places[0], self.places[to]], 1, start));
+    }
+
+    /// One `PRO` that the first virtual account has until day 30, and the third one after that.
+    fn deliver_moving_term(&self) {
+        self.deliver("monthly", line("PRO", 1, Some(30), 20));
+        self.order(OrderAction::Renew("monthly".into(), RenewOrder { days: Some(365), ..RenewOrder::default() }));
+        self.synchronize();
+        self.hand_over(2, Some(30));
+    }
+
     fn taking(&mut self, tag: &str, count: u64) -> Product {
-        let mut product = self.install(0, &[]);
+        self.taking_in(0, tag, count)
+    }
+
+    fn taking_in(&mut self, place: usize, tag: &str, count: u64) -> Product {
+        let mut product = self.install(place, &[]);
         self.tick();
         self.call(&mut product, Call::Request(counts(tag, count))).unwrap();
         assert_eq!(self.status(&product).count(tag), count);
@@ -100,4 +118,40 @@ fn a_renewed_term_does_not_prolong_the_grace_period_of_another() {
     rig.deliver("more", line("PRO", 1, None, 20));
     let [_, last] = [2, 1].map(|count| rig.taking("BASE", count));
     assert_eq!(rig.day_of_expiry(&last), 40);
+}
+
+#[test]
+fn a_grace_period_stays_where_its_term_has_ended() {
+    let mut rig = Rig::new();
+    rig.deliver("ending", line("PRO", 1, Some(20), 20));
+    rig.hand_over(1, None);
+    rig.deliver_moving_term();
+    rig.go_to(START + 35 * DAY);
+    rig.synchronize();
+    assert_eq!(rig.state().free(rig.places[0], rig.license("PRO")), Some(0));
+    let product = rig.taking_in(1, "PRO", 1);
+    assert_eq!(rig.day_of_expiry(&product), 40);
+}
+
+#[test]
+fn a_wrong_clock_does_not_turn_an_expiry_into_a_transfer() {
+    let mut rig = Rig::new();
+    rig.deliver("lasting", line("PRO", 1, None, 20));
+    rig.hand_over(1, None);
+    rig.deliver_moving_term();
+    rig.deliver("ending", line("PRO", 1, None, 20));
+    // Its licenses are held back beyond the grace period, because it never learns of the early end.
+    let removed = rig.taking("PRO", 2);
+    rig.ledger.must(Command::RemoveInstance { instance: removed.id });
+    let last_day = Some(Day::of(Millis(START + 4 * DAY)));
+    rig.order(OrderAction::Change("ending".into(), ChangeOrder { last_day, ..ChangeOrder::default() }));
+    rig.synchronize();
+    rig.go_to(START + 27 * DAY);
+    rig.synchronize();
+    rig.start_with_clock_ahead(100 * DAY);
+    rig.ledger.must(Command::PassTime);
+    rig.correct_clock();
+    rig.synchronize();
+    assert_eq!((rig.state().now().0, rig.in_use(0, "PRO")), (rig.now(), 2));
+    rig.taking_in(1, "PRO", 1);
 }

@@ -35,7 +35,7 @@ impl State {
         if pools.len() == 1 {
             return lapsed;
         }
-        let shares = pools.iter().zip(share_grace(&pools, time, now));
+        let shares = pools.iter().zip(self.share_grace(&pools, time));
         shares.filter(|(other, _)| other.pool.va == pool.va).map(|(_, usable)| usable - pool.purchased).sum()
     }
 
@@ -63,30 +63,34 @@ impl State {
         });
         lapses.filter(|lapse| lapse.end <= at).map(|lapse| lapse.stop).min()
     }
-}
 
-/// The usable quantity of each pool of one license. A transfer leaves ended terms behind in its source, so the pools'
-/// own terms could count a license twice. Together, they get what the account had: first as the last terms were placed.
-fn share_grace(pools: &[Extended<'_>], time: Millis, now: Millis) -> Vec<u64> {
-    let ends: BTreeSet<_> = pools.iter().flat_map(|terms| terms.past_ends(time)).map(Reverse).collect();
-    let mut usable: Vec<_> = pools.iter().map(|terms| terms.pool.purchased).collect();
-    for Reverse(end) in ends {
-        let before: Vec<_> = pools.iter().map(|terms| terms.quantity_before(end, time)).collect();
-        let mut left = before.iter().sum::<u64>().saturating_sub(usable.iter().sum());
-        if left == 0 {
-            continue;
+    /// The usable quantity of each pool of one license. A transfer leaves ended terms behind in its source, so the pools'
+    /// own terms could count a license twice. Together, they get what the account had: first as the last terms were placed.
+    fn share_grace(&self, pools: &[Extended<'_>], time: Millis) -> Vec<u64> {
+        let now = self.meta.expiry;
+        let ends: BTreeSet<_> = pools.iter().flat_map(|terms| terms.past_ends(time)).map(Reverse).collect();
+        let mut usable: Vec<_> = pools.iter().map(|terms| terms.pool.purchased).collect();
+        for Reverse(end) in ends {
+            let before: Vec<_> = pools.iter().map(|terms| terms.quantity_before(end, time)).collect();
+            let mut left = before.iter().sum::<u64>().saturating_sub(usable.iter().sum());
+            if left == 0 {
+                continue;
+            }
+            let is_renewed_elsewhere = |pool: &Pool| {
+                let others = || pools.iter().map(|terms| terms.pool).filter(|other| other.va != pool.va);
+                pool.ending_at(end).any(|old| others().any(|other| other.continues(old.series, now)))
+            };
+            let mut order: Vec<_> = (0..pools.len()).collect();
+            order.sort_by_cached_key(|n| is_renewed_elsewhere(pools[*n].pool));
+            // What a pool has lost at this end comes before what another one has passed on since.
+            let lost = |n: &usize| (*n, before[*n].saturating_sub(pools[*n].quantity_before(end.plus(1), time)));
+            let first = order.iter().filter(|_| self.is_upgraded()).map(lost);
+            for (n, most) in first.chain(order.iter().map(|n| (*n, u64::MAX))) {
+                let more = before[n].saturating_sub(usable[n]).min(most).min(left);
+                usable[n] += more;
+                left -= more;
+            }
         }
-        let is_renewed_elsewhere = |pool: &Pool| {
-            let others = || pools.iter().map(|terms| terms.pool).filter(|other| other.va != pool.va);
-            pool.ending_at(end).any(|old| others().any(|other| other.continues(old.series, now)))
-        };
-        let mut order: Vec<_> = (0..pools.len()).collect();
-        order.sort_by_cached_key(|n| is_renewed_elsewhere(pools[*n].pool));
-        for n in order {
-            let more = before[n].saturating_sub(usable[n]).min(left);
-            usable[n] += more;
-            left -= more;
-        }
+        usable
     }
-    usable
 }

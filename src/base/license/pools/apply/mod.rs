@@ -182,6 +182,14 @@ impl Apply<'_> {
         self.state.shortage_date(self.state.pool(va, license)?).or(Some(known))
     }
 
+    /// Keeps only that part of a pool's excess which the ends of its terms do not explain.
+    pub fn reduce_excess(&mut self, va: VirtualAccountId, license: LicenseId) {
+        let Some(pool) = self.state.pool(va, license) else { return };
+        let Some((excess, began)) = pool.excess.zip(pool.out_of_compliance_since) else { return };
+        let quantity = self.state.unexplained(pool, Millis(began.0.saturating_sub(1))).min(excess.quantity);
+        self.change_pool(va, license, |pool| pool.excess = (quantity > 0).then_some(Excess { quantity, ..excess }));
+    }
+
     /// Updates what depends on the counts of a pool: compliance, its alert, and the usage of the day. Removes an empty
     /// pool.
     fn settle(&mut self, va: VirtualAccountId, license: LicenseId, shortage_before: u64) {

@@ -68,6 +68,8 @@ impl Apply<'_> {
         let present = Present(time);
         let wrong_time = self.now;
         let vas = Vec::from_iter(self.state.virtual_accounts.keys().map(|va| (*va, self.state.failure_counts(*va))));
+        let grown = self.state.pools.values().filter(|pool| pool.excess_grew > time);
+        let grown = Vec::from_iter(grown.map(|pool| (pool.va, pool.license)));
         self.now = time;
         self.before = time;
         self.redate_server(present);
@@ -80,6 +82,11 @@ impl Apply<'_> {
         self.state.index = Index::of(self.state);
 
         self.evaluate_anew();
+        // The excess may have come from an end that is in the future again.
+        for (va, license) in grown {
+            self.reduce_excess(va, license);
+        }
+        self.settle_pools();
         for (va, failures) in vas {
             self.alert_instances(va, failures);
         }
