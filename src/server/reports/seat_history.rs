@@ -130,15 +130,16 @@ pub(crate) fn table(scope: &Scope<'_>, asked: &Asked) -> Table {
             && search.finds(hold)
     };
     let running =
-        pools.iter().flat_map(|pool| state.running_holds(pool.va, pool.license).map(move |hold| (pool, hold)));
-    let mut running = Vec::from_iter(running.filter(|(_, hold)| is_wanted(hold)));
-    running.sort_by_cached_key(|(_, hold)| Reverse(hold.start));
-    let finished =
-        pools.iter().flat_map(|pool| state.finished_holds(pool.va, pool.license).map(move |hold| (pool, hold)));
-    let mut holds = Vec::from_iter(running.iter().map(|(pool, hold)| (*pool, hold)));
-    holds.extend(finished.filter(|(_, hold)| is_wanted(hold)));
+        pools.iter().flat_map(|pool| state.running_holds(pool.va, pool.license).map(move |make| (pool, make)));
+    let running = running.map(|(pool, make)| (make(), pool, make)).filter(|(hold, ..)| is_wanted(hold));
+    let mut running = Vec::from_iter(running.map(|(hold, pool, make)| (hold.start, pool, make)));
+    running.sort_by_key(|(start, ..)| Reverse(*start));
+    let all_finished =
+        || pools.iter().flat_map(|pool| state.finished_holds(pool.va, pool.license).map(move |hold| (pool, hold)));
+    // A list that grows leaves its earlier copies with the allocator.
+    let mut finished = Vec::with_capacity(all_finished().count());
+    finished.extend(all_finished().filter(|(_, hold)| is_wanted(hold)));
     // Numbers are unique, so they need no stable sort, which would copy the list.
-    let finished = &mut holds[running.len()..];
     let position = |hold: &Hold| if after.is_some() { hold.number } else { u64::MAX - hold.number };
     // The holds after this page need no order.
     let needed = asked.rows_through_page().min(finished.len());
@@ -146,7 +147,15 @@ pub(crate) fn table(scope: &Scope<'_>, asked: &Asked) -> Table {
         finished.select_nth_unstable_by_key(needed, |(_, hold)| position(hold));
     }
     finished[..needed].sort_unstable_by_key(|(_, hold)| position(hold));
-    let table = Table::found(asked, COLUMNS, holds, |(pool, hold)| row(scope, pool, hold).into())
+    let total = running.len() + finished.len();
+    let row_at = |n: usize| {
+        if let Some((_, pool, make)) = running.get(n) {
+            return row(scope, pool, &make());
+        }
+        let (pool, hold) = finished[n - running.len()];
+        row(scope, pool, hold)
+    };
+    let table = Table::counted(asked, COLUMNS, total, 0..total, |n| row_at(n).into())
         .search("User, host, label, name or product")
         .empty("No floating seats were used.")
         .choice("license", "All licenses", super::seats::license_choices(scope))

@@ -126,7 +126,7 @@ impl Model {
         assert_eq!(Vec::from_iter(rows().map(|hold| (held(hold), hold.end.0, hold.ending.unwrap()))), self.finished);
         assert!(rows().is_sorted_by(|earlier, later| earlier.number < later.number));
         let running: BTreeMap<_, _> =
-            state.running_holds(*va, *license).map(|hold| (hold.instance, held(&hold))).collect();
+            state.running_holds(*va, *license).map(|hold| hold()).map(|hold| (hold.instance, held(&hold))).collect();
         assert_eq!(running, self.running);
 
         let finished = self.finished.iter().map(|(held, end, _)| (held, *end));

@@ -95,9 +95,11 @@ impl State {
         self.pool_blocks(va, license).flat_map(|block| &block.holds)
     }
 
-    /// The holds of a pool that have not ended, also those of removed products whose seats are not free yet.
-    pub fn running_holds(&self, va: VirtualAccountId, license: LicenseId) -> impl Iterator<Item = Hold> {
-        self.floating_seats(va, license).map(|(holder, seat, is_borrowed)| self.hold(holder, seat, is_borrowed))
+    /// The holds of a pool that have not ended, also those of removed products whose seats are not free yet. Each is
+    /// made on request, because a list of all would take several times as much memory.
+    pub fn running_holds(&self, va: VirtualAccountId, license: LicenseId) -> impl Iterator<Item = impl Fn() -> Hold> {
+        let seats = self.floating_seats(va, license);
+        seats.map(move |(holder, seat, is_borrowed)| move || self.hold(holder, seat, is_borrowed))
     }
 
     /// If a limit has removed finished holds of a pool: the time until which they are missing.
