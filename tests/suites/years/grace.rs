@@ -155,3 +155,33 @@ fn a_wrong_clock_does_not_turn_an_expiry_into_a_transfer() {
     assert_eq!((rig.state().now().0, rig.in_use(0, "PRO")), (rig.now(), 2));
     rig.taking_in(1, "PRO", 1);
 }
+
+#[test]
+fn a_term_that_goes_on_elsewhere_takes_no_grace_period_from_one_that_has_expired() {
+    let mut rig = Rig::new();
+    rig.deliver("later", line("PRO", 1, Some(35), 20));
+    rig.hand_over(1, None);
+    rig.deliver("earlier", line("PRO", 1, Some(30), 20));
+    rig.hand_over(2, None);
+    rig.deliver_moving_term();
+    rig.deliver("new", NewLine { start: Some(Day::of(Millis(START + 37 * DAY))), ..line("PRO", 1, None, 20) });
+    rig.hand_over(2, Some(37));
+    rig.go_to(START + 40 * DAY);
+    let free = rig.places.iter().map(|place| rig.state().free(*place, rig.license("PRO")).unwrap());
+    assert_eq!(Vec::from_iter(free), [0, 1, 2]);
+}
+
+#[test]
+fn a_transfer_under_a_wrong_clock_keeps_its_own_grace_period() {
+    let mut rig = Rig::new();
+    rig.deliver("ending", line("PRO", 1, Some(30), 20));
+    rig.go_to(START + 35 * DAY);
+    rig.deliver("new", line("PRO", 1, None, 20));
+    let mut product = rig.taking("PRO", 1);
+    rig.start_with_clock_ahead(2 * DAY);
+    rig.hand_over(1, None);
+    rig.correct_clock();
+    rig.synchronize();
+    rig.call(&mut product, Call::Renew).unwrap();
+    assert_eq!(rig.day_of_expiry(&product), 55);
+}

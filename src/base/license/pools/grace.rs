@@ -80,12 +80,12 @@ impl State {
                 let others = || pools.iter().map(|terms| terms.pool).filter(|other| other.va != pool.va);
                 pool.ending_at(end).any(|old| others().any(|other| other.continues(old.series, now)))
             };
-            let mut order: Vec<_> = (0..pools.len()).collect();
-            order.sort_by_cached_key(|n| is_renewed_elsewhere(pools[*n].pool));
-            // What a pool has lost at this end comes before what another one has passed on since.
+            let (renewed, expired): (Vec<_>, Vec<_>) =
+                (0..pools.len()).partition(|n| is_renewed_elsewhere(pools[*n].pool));
+            // What has expired at this end comes before what a pool has passed on since.
             let lost = |n: &usize| (*n, before[*n].saturating_sub(pools[*n].quantity_before(end.plus(1), time)));
-            let first = order.iter().filter(|_| self.is_upgraded()).map(lost);
-            for (n, most) in first.chain(order.iter().map(|n| (*n, u64::MAX))) {
+            let first = expired.iter().filter(|_| self.is_upgraded()).map(lost);
+            for (n, most) in first.chain(expired.iter().chain(&renewed).map(|n| (*n, u64::MAX))) {
                 let more = before[n].saturating_sub(usable[n]).min(most).min(left);
                 usable[n] += more;
                 left -= more;

@@ -182,11 +182,12 @@ impl Apply<'_> {
         self.state.shortage_date(self.state.pool(va, license)?).or(Some(known))
     }
 
-    /// Keeps only that part of a pool's excess which the ends of its terms do not explain.
-    pub fn reduce_excess(&mut self, va: VirtualAccountId, license: LicenseId) {
+    /// Turns a pool's excess into a shortage by term, as far as its ended terms explain it, and up to `by_term` in all.
+    pub fn reduce_excess(&mut self, va: VirtualAccountId, license: LicenseId, by_term: u64) {
         let Some(pool) = self.state.pool(va, license) else { return };
         let Some((excess, began)) = pool.excess.zip(pool.out_of_compliance_since) else { return };
-        let quantity = self.state.unexplained(pool, Millis(began.0.saturating_sub(1))).min(excess.quantity);
+        let unexplained = self.state.unexplained(pool, Millis(began.0.saturating_sub(1)));
+        let quantity = unexplained.max(pool.shortage().saturating_sub(by_term)).min(excess.quantity);
         self.change_pool(va, license, |pool| pool.excess = (quantity > 0).then_some(Excess { quantity, ..excess }));
     }
 

@@ -69,7 +69,7 @@ impl Apply<'_> {
         let wrong_time = self.now;
         let vas = Vec::from_iter(self.state.virtual_accounts.keys().map(|va| (*va, self.state.failure_counts(*va))));
         let grown = self.state.pools.values().filter(|pool| pool.excess_grew > time);
-        let grown = Vec::from_iter(grown.map(|pool| (pool.va, pool.license)));
+        let grown = Vec::from_iter(grown.map(|pool| (pool.va, pool.license, self.state.shortage_by_term(pool))));
         self.now = time;
         self.before = time;
         self.redate_server(present);
@@ -83,8 +83,8 @@ impl Apply<'_> {
 
         self.evaluate_anew();
         // The excess may have come from an end that is in the future again.
-        for (va, license) in grown {
-            self.reduce_excess(va, license);
+        for (va, license, by_term) in grown {
+            self.reduce_excess(va, license, by_term);
         }
         self.settle_pools();
         for (va, failures) in vas {
