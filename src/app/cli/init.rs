@@ -5,7 +5,7 @@ use super::connect::when_started;
 use super::error::CliError;
 use super::output::{Format, Row, cell, print_one, put};
 use super::password::PasswordFile;
-use proto::admin::{ClusterClient, InitializeRequest, StatusRequest};
+use proto::admin::{ClusterClient, ClusterState, InitializeRequest, StatusRequest};
 use std::process::ExitCode;
 
 /// Set up a new server on this node: create its keys and the first administrator.
@@ -28,7 +28,10 @@ pub struct Args {
 pub async fn run(args: Args, context: &Context) -> Result<ExitCode, CliError> {
     // Connect first, so that the user does not type a password when no node answers.
     let client = when_started(async || context.client().await).await?;
-    let password = args.password.password(&args.administrator)?;
+    // A node with data will refuse, so the user need not type a password for it either.
+    let is_new = client.direct(StatusRequest {}, ClusterClient::status).await?.cluster() == ClusterState::Uninitialised;
+    let password =
+        if is_new { args.password.password(&args.administrator)? } else { args.password.without_prompt()? };
     let request = InitializeRequest {
         administrator: args.administrator.clone(),
         password: password.text.to_string(),

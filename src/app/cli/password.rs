@@ -23,17 +23,23 @@ pub struct Password {
 impl PasswordFile {
     /// The password for `name`.
     pub fn password(&self, name: &str) -> Result<Password, CliError> {
-        let chosen = match &self.password_file {
-            Some(file) => Some(super::files::secret(file)?),
-            None if is_interactive() => ask(name)?,
-            None => None,
-        };
-        let made = chosen.is_none();
-        Ok(Password { text: chosen.unwrap_or_else(|| Zeroizing::new(pki::random::token())), made })
+        if self.password_file.is_none() && is_interactive() {
+            ask(name).map(Password::new)
+        } else {
+            self.without_prompt()
+        }
+    }
+
+    pub fn without_prompt(&self) -> Result<Password, CliError> {
+        self.password_file.as_deref().map(super::files::secret).transpose().map(Password::new)
     }
 }
 
 impl Password {
+    fn new(chosen: Option<Zeroizing<String>>) -> Self {
+        Self { made: chosen.is_none(), text: chosen.unwrap_or_else(|| Zeroizing::new(pki::random::token())) }
+    }
+
     /// The line for people. It shows only a generated password.
     pub fn line(&self) -> String {
         match self.made {

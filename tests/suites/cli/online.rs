@@ -31,6 +31,9 @@ fn init_generates_or_reads_a_password() {
     assert!(made["password"].as_str().unwrap().len() >= 40);
     let again = node.run(&["init"]).code(1);
     assert!(stderr(&again).contains("already initialised"), "{}", stderr(&again));
+    let line = format!("{} --socket {} init", env!("CARGO_BIN_EXE_licraft"), node.socket().display());
+    let on_terminal = stdout(&snapbox::cmd::Command::new("script").args(["-qec", &line, "/dev/null"]).assert().code(1));
+    assert!(on_terminal.contains("already initialised") && !on_terminal.contains("Password for"), "{on_terminal}");
 
     let node = Node::active();
     let file = node.dir.path().join("password");
