@@ -158,14 +158,16 @@ fn a_wrong_clock_does_not_turn_an_expiry_into_a_transfer() {
 
 #[test]
 fn a_term_that_goes_on_elsewhere_takes_no_grace_period_from_one_that_has_expired() {
-    let mut rig = Rig::new();
+    let rig = Rig::new();
     rig.deliver("later", line("PRO", 1, Some(35), 20));
     rig.hand_over(1, None);
     rig.deliver("earlier", line("PRO", 1, Some(30), 20));
     rig.hand_over(2, None);
     rig.deliver_moving_term();
-    rig.deliver("new", NewLine { start: Some(Day::of(Millis(START + 37 * DAY))), ..line("PRO", 1, None, 20) });
-    rig.hand_over(2, Some(37));
+    rig.deliver("new", NewLine { first_day: Some(Day::of(Millis(START + 37 * DAY))), ..line("PRO", 1, None, 20) });
+    // The server has placed it like a renewal of the last term that ends before it.
+    let way = [rig.places[1], rig.places[2]];
+    rig.ledger.must(Command::transfer(rig.license("PRO"), way, 1, Some(Millis(START + 37 * DAY))));
     rig.go_to(START + 40 * DAY);
     let free = rig.places.iter().map(|place| rig.state().free(*place, rig.license("PRO")).unwrap());
     assert_eq!(Vec::from_iter(free), [0, 1, 2]);
